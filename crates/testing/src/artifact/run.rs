@@ -211,10 +211,17 @@ impl Artifact {
         self.shared.update(|contents, _| contents.metrics = Some(snapshot.clone()));
     }
 
-    /// Stores the windows of a soak test, replacing earlier ones. This does not change the status
-    /// of the run. [`Run::read_with_windows`](super::Run::read_with_windows) reads them back.
+    /// Stores the windows of a soak test, replacing earlier ones, and its
+    /// [figures](SoakReport::figures) as facts such as `soak_memory_growth`. This does not change the
+    /// status of the run. [`Run::read_with_windows`](super::Run::read_with_windows) reads them back.
     pub fn windows(&self, report: &SoakReport) {
-        self.shared.update(|contents, _| contents.windows = report.windows().to_vec());
+        self.shared.update(|contents, _| {
+            contents.windows = report.windows().to_vec();
+            for (name, value) in report.figures() {
+                let name = format!("soak_{}", name.replace([' ', '-'], "_"));
+                contents.set_fact(name, Fact::Text(value.clone()));
+            }
+        });
     }
 
     /// Returns the number of panics, including caught ones, on the creating thread since the run

@@ -18,8 +18,8 @@ pub struct SoakBuilder {
 }
 
 impl SoakBuilder {
-    /// Sets the counter of failed operations. The series must exist by the end of the test, even if
-    /// nothing fails.
+    /// Sets the counter of failed operations. If it has the names of `labels`, but no series with
+    /// their values, nothing has failed. A counter without any series cannot be checked.
     pub fn errors(mut self, counter: &str, labels: Labels<'_>) -> Self {
         self.errors = Some(Selector::new(counter, labels));
         self
@@ -30,7 +30,8 @@ impl SoakBuilder {
         window(length: Duration) => limits.window;
         /// Sets how long memory may grow freely at the start. The default is one minute.
         warm_up(length: Duration) => limits.warm_up;
-        /// Limits the 99th percentile of latency in each window.
+        /// Limits the 99th percentile of latency in each window. This requires a histogram whose
+        /// [`Unit`](tachometer_engine::Unit) or name states a unit of time.
         max_p99(latency: Duration) => limits.p99;
         /// Limits the share of operations that fail in each window, from 0 to 1. This requires
         /// [`SoakBuilder::errors`].

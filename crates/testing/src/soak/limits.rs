@@ -11,6 +11,16 @@ pub(super) enum Growth {
     Bytes(u64),
 }
 
+impl Growth {
+    /// Returns the limit in bytes, for memory of the size `baseline`.
+    pub(super) fn bytes(self, baseline: u64) -> u64 {
+        match self {
+            Growth::Share(share) => (baseline as f64 * share) as u64,
+            Growth::Bytes(bytes) => bytes,
+        }
+    }
+}
+
 /// The limits of a run. `None` disables a limit.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Limits {
@@ -50,27 +60,39 @@ impl Limits {
         Some(format!("the 99th percentile of latency is {p99:.2?} {span}; the limit is {limit:?}"))
     }
 
+    /// Checks that a 99th percentile of up to `at_most` is known well enough to be judged.
+    pub(super) fn check_range(&self, window: &SoakWindow, at_most: Duration) -> Option<String> {
+        let limit = self.p99?;
+        if at_most <= limit || window.p99 > Some(limit) {
+            return None;
+        }
+        let reason = if at_most == Duration::MAX {
+            "above the last bound of the histogram; add a bound at or above the limit"
+        } else {
+            "below one unit of the histogram, which is longer than the limit; record durations"
+        };
+        let span = span(window.start, window.end);
+        Some(format!("latency was not checked {span}: its 99th percentile is {reason}"))
+    }
+
     pub(super) fn check_error_rate(&self, window: &SoakWindow) -> Option<String> {
         let limit = self.error_rate?;
         let total = window.succeeded.saturating_add(window.failed);
-        let rate = window.failed as f64 / total.max(1) as f64;
+        let rate = window.error_rate();
         if rate <= limit {
             return None;
         }
         Some(format!(
-            "{} of {total} operations failed {}, {:.4} %; the limit is {:.4} %",
+            "{} of {total} operations failed {}, {}; the limit is {}",
             window.failed,
             span(window.start, window.end),
-            100.0 * rate,
-            100.0 * limit
+            percent(rate),
+            percent(limit)
         ))
     }
 
     pub(super) fn check_growth(&self, baseline: u64, growth: u64) -> Option<String> {
-        let limit = match self.memory_growth? {
-            Growth::Share(share) => (baseline as f64 * share) as u64,
-            Growth::Bytes(bytes) => bytes,
-        };
+        let limit = self.memory_growth?.bytes(baseline);
         if growth <= limit {
             return None;
         }
@@ -87,10 +109,14 @@ pub(super) fn no_progress(start: Duration, end: Duration) -> String {
     format!("no operation succeeded {}", span(start, end))
 }
 
-fn span(start: Duration, end: Duration) -> String {
+pub(super) fn span(start: Duration, end: Duration) -> String {
     format!("from {:.1} s to {:.1} s", start.as_secs_f64(), end.as_secs_f64())
 }
 
-fn mebibytes(bytes: u64) -> String {
+pub(super) fn percent(share: f64) -> String {
+    format!("{:.4} %", 100.0 * share)
+}
+
+pub(super) fn mebibytes(bytes: u64) -> String {
     format!("{:.1} MiB", bytes as f64 / f64::from(1 << 20))
 }

@@ -1,12 +1,15 @@
 //! Soak tests, which judge a system under load over a long time.
 //!
-//! [`Soak`] turns snapshots into measurements, and `judge` applies the limits to them.
+//! `meter` counts the operations in snapshots, [`Soak`] adds them up in windows, and `judge` applies
+//! the limits to those.
 
 mod builder;
 mod judge;
 mod limits;
+mod meter;
 mod report;
 mod selector;
+mod tally;
 mod thinned;
 mod trend;
 mod window;
@@ -18,10 +21,13 @@ pub use window::SoakWindow;
 use crate::{Labels, ProcessMemory};
 use judge::Judge;
 use limits::Limits;
+use meter::{Follower, Meter};
 use selector::Selector;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::{Engine, Snapshot};
+use tachometer_support::sync::Mutex;
+use tally::Tally;
 
 /// How often [`Soak::run`] takes a snapshot, unless the window is shorter.
 const OBSERVATION_INTERVAL: Duration = Duration::from_secs(1);
@@ -31,33 +37,48 @@ const OBSERVATION_INTERVAL: Duration = Duration::from_secs(1);
 /// - The limits on latency and errors hold for each window. The time after the last full window is
 ///   judged together with that window.
 /// - The test fails if no operation succeeds for the length of a window, or in the whole run.
-/// - Memory is judged by its trend after the warm-up. A sawtooth, a single step and a rise that
-///   ends in the first half of that time do not count as growth.
+/// - Memory is judged by its trend after the warm-up. Peaks, dips, a sawtooth, a single step and a
+///   rise that ends in the first half of that time do not count as growth.
+/// - A limit that cannot be checked does not pass.
 ///
-/// ```no_run
+/// [`Soak::run`] observes an engine in real time. This test has a manual clock instead:
+///
+/// ```
 /// use std::time::Duration;
-/// use tachometer::testing::Soak;
-/// # let engine = tachometer::Engine::builder().start()?;
-/// // Other threads keep the system under load.
+/// use tachometer::testing::{Collector, Soak};
+/// let test = Collector::new();
+/// let latency = test.registry().histogram("request_duration_seconds", "Requests.")?;
 /// let mut soak = Soak::builder("request_duration_seconds", &[])
 ///     .max_p99(Duration::from_millis(20))
 ///     .max_memory_growth(0.2)
-///     .start(&engine.refresh())?;
-/// soak.run(&engine, Duration::from_secs(3_600)).assert_passed();
+///     .start(&test.engine().refresh())?;
+/// for _ in 0..600 {
+///     latency.record_duration(Duration::from_millis(3)); // the system under test would do this
+///     test.advance(Duration::from_secs(1));
+///     soak.observe(&test.engine().refresh(), Some(64 << 20));
+/// }
+/// soak.report().assert_passed();
 /// # Ok::<(), tachometer::Error>(())
 /// ```
 #[derive(Debug)]
 pub struct Soak {
-    settings: SoakBuilder,
+    limits: Limits,
+    meter: Arc<Mutex<Meter>>,
+    follower: Option<Arc<Follower>>,
     judge: Judge,
     /// The engine's time at the start of the test.
     started: Duration,
+    /// The generation of the latest snapshot that was observed.
+    generation: u64,
+    /// The time of that snapshot. This and the next two times count from the start of the test.
+    now: Duration,
     /// The start of the last full window, or of the test if there is none yet.
-    previous_start: Arc<Snapshot>,
-    window_start: Arc<Snapshot>,
-    latest: Arc<Snapshot>,
-    /// The highest reading of memory since `window_start`.
-    resident_bytes: Option<u64>,
+    previous_start: Duration,
+    window_start: Duration,
+    previous_window: Tally,
+    window: Tally,
+    /// The reason why a part of the test could not be observed.
+    interruption: Option<&'static str>,
 }
 
 impl Soak {
@@ -69,57 +90,96 @@ impl Soak {
     }
 
     fn new(settings: SoakBuilder, snapshot: &Arc<Snapshot>) -> Soak {
+        let SoakBuilder { latency, errors, limits } = settings;
         Soak {
-            judge: Judge::new(settings.limits),
-            settings,
+            limits,
+            meter: Arc::new(Mutex::new(Meter::new(latency, errors, snapshot))),
+            follower: None,
+            judge: Judge::new(limits),
             started: snapshot.elapsed(),
-            previous_start: snapshot.clone(),
-            window_start: snapshot.clone(),
-            latest: snapshot.clone(),
-            resident_bytes: None,
+            generation: snapshot.generation(),
+            now: Duration::ZERO,
+            previous_start: Duration::ZERO,
+            window_start: Duration::ZERO,
+            previous_window: Tally::default(),
+            window: Tally::default(),
+            interruption: None,
         }
     }
 
-    /// Observes `engine` and this process's memory every second, for `duration` of real time or
-    /// until the test [has failed](Soak::has_failed). Returns the report so far.
+    /// [Follows](Soak::follow) `engine`, and observes it and this process's memory every second for
+    /// `duration` of real time. Returns the report so far. It returns early if the test
+    /// [has failed](Soak::has_failed), the engine stops, or a limited latency has no unit of time.
     ///
     /// This blocks the calling thread, but never waits for the load, so it also returns if the load
     /// hangs. Call it again to continue the test, for example after injecting a fault.
     pub fn run(&mut self, engine: &Engine, duration: Duration) -> SoakReport {
-        let interval = OBSERVATION_INTERVAL.min(self.settings.limits.window);
+        self.follow(engine);
+        let interval = OBSERVATION_INTERVAL.min(self.limits.window);
         // Add up the intervals instead of reading a clock, so that a pause of the process cannot
         // use up the run.
         let mut remaining = duration;
-        while !remaining.is_zero() && !self.has_failed() {
+        while !remaining.is_zero() && self.can_pass() {
             let step = interval.min(remaining);
             std::thread::sleep(step);
             remaining -= step;
             let resident_bytes = ProcessMemory::read().map(|memory| memory.resident_bytes);
             self.observe(&engine.refresh(), resident_bytes);
+            if !engine.is_running() {
+                self.interruption = Some("the engine has stopped");
+            }
         }
         self.report()
+    }
+
+    fn can_pass(&self) -> bool {
+        let lacks_unit = self.limits.p99.is_some() && self.meter.lock().has_unknown_unit();
+        !self.has_failed() && !lacks_unit && self.interruption.is_none()
+    }
+
+    /// Counts the operations in every snapshot of `engine` from now on, also in those that are not
+    /// passed to [`Soak::observe`].
+    ///
+    /// A series that is unregistered or expires has its final value in only one snapshot, which the
+    /// engine may take on its own thread. Without this call, a test that may have missed such a
+    /// value reports it as [unchecked](SoakReport::unchecked).
+    pub fn follow(&mut self, engine: &Engine) {
+        if !self.follower.as_ref().is_some_and(|follower| follower.follows(engine)) {
+            self.follower = Some(Follower::start(engine, self.meter.clone()));
+        }
     }
 
     /// Adds the next snapshot of the engine, and the system's memory at that time.
     ///
     /// Use this instead of [`Soak::run`] with a manual clock, in asynchronous code, or to judge the
     /// memory of another process. Call it at regular intervals, several times per window: a stall
-    /// is only seen between two snapshots without a success.
+    /// is only seen between two snapshots without a success. If series may end during the test,
+    /// call [`Soak::follow`] first.
     pub fn observe(&mut self, snapshot: &Arc<Snapshot>, resident_bytes: Option<u64>) {
-        let previous = std::mem::replace(&mut self.latest, snapshot.clone());
-        let step = self.measure_since(&previous);
-        self.judge.add_progress(step.end, step.succeeded > 0);
-        if let Some(bytes) = resident_bytes {
-            self.judge.add_memory(step.end, bytes);
+        if snapshot.generation() < self.generation || snapshot.elapsed() < self.started + self.now {
+            self.interruption = Some("a snapshot was out of order, or from another engine");
+            return;
         }
-        self.resident_bytes = self.resident_bytes.max(resident_bytes);
+        self.generation = snapshot.generation();
+        self.now = snapshot.elapsed() - self.started;
 
-        let length = snapshot.elapsed().saturating_sub(self.window_start.elapsed());
-        if length >= self.settings.limits.window {
-            let window = self.measure_since(&self.window_start);
+        let mut meter = self.meter.lock();
+        meter.add(snapshot);
+        let mut step = meter.take();
+        drop(meter);
+        step.resident_bytes = resident_bytes;
+        self.window.add(&step);
+        self.judge.add_progress(self.now, step.succeeded > 0);
+        if let Some(bytes) = resident_bytes {
+            self.judge.add_memory(self.now, bytes);
+        }
+
+        if self.now - self.window_start >= self.limits.window {
+            let window = self.window.to_window(self.window_start, self.now);
+            self.judge.add_p99_bound(&window, self.window.p99().map(|p99| p99.at_most));
             self.judge.add_window(window);
-            self.previous_start = std::mem::replace(&mut self.window_start, snapshot.clone());
-            self.resident_bytes = None;
+            self.previous_window = std::mem::take(&mut self.window);
+            self.previous_start = std::mem::replace(&mut self.window_start, self.now);
         }
     }
 
@@ -131,41 +191,23 @@ impl Soak {
 
     /// Returns the result that the test has if it ends with the latest snapshot.
     pub fn report(&self) -> SoakReport {
-        let rest = self.measure_since(&self.window_start);
-        let ending = self.measure_since(&self.previous_start);
-        let mut report = self.judge.clone().finish(rest, &ending);
+        let mut tally = self.previous_window.clone();
+        tally.add(&self.window);
+        let ending = tally.to_window(self.previous_start, self.now);
+        let mut judge = self.judge.clone();
+        judge.add_p99_bound(&ending, tally.p99().map(|p99| p99.at_most));
+        let mut report = judge.finish(self.window.to_window(self.window_start, self.now), &ending);
 
-        let SoakBuilder { latency, errors, limits } = &self.settings;
-        if let Err(error) = self.latest.histogram_with(&latency.name, &latency.labels()) {
-            report.unchecked.push(format!("latency was not checked: {error}"));
+        let meter = self.meter.lock();
+        report.unchecked.extend(meter.unchecked(&self.limits));
+        if let Some(reason) = self.interruption {
+            report.unchecked.push(format!("a part of the run was not checked: {reason}"));
         }
-        if limits.error_rate.is_some()
-            && let Some(errors) = errors
-            && let Err(error) = self.latest.counter_with(&errors.name, &errors.labels())
-        {
-            report.unchecked.push(format!("the error rate was not checked: {error}"));
+        // A misspelt label value looks like a run without errors, so show the difference.
+        if self.limits.error_rate.is_some() {
+            let state = if meter.has_seen_errors() { "found" } else { "not found" };
+            report.figures.push(("series of errors", state.to_owned()));
         }
         report
-    }
-
-    /// Measures the time from `earlier` to the latest snapshot. A missing series counts as empty,
-    /// because it may be created by its first operation.
-    fn measure_since(&self, earlier: &Snapshot) -> SoakWindow {
-        let SoakBuilder { latency, errors, .. } = &self.settings;
-        let delta = self.latest.since(earlier);
-        let mut window = SoakWindow {
-            start: earlier.elapsed().saturating_sub(self.started),
-            end: self.latest.elapsed().saturating_sub(self.started),
-            resident_bytes: self.resident_bytes,
-            ..SoakWindow::default()
-        };
-        if let Ok(histogram) = delta.histogram_with(&latency.name, &latency.labels()) {
-            window.succeeded = histogram.count();
-            window.p99 = histogram.quantile_duration(0.99);
-        }
-        if let Some(errors) = errors {
-            window.failed = delta.counter_with(&errors.name, &errors.labels()).unwrap_or(0);
-        }
-        window
     }
 }

@@ -1,13 +1,17 @@
 //! The result of a soak test.
 
 use super::window::SoakWindow;
+use std::fmt;
 
-/// The result of a [`Soak`](crate::Soak).
+/// The result of a [`Soak`](crate::Soak). It is displayed as its verdict and its
+/// [figures](SoakReport::figures).
 #[derive(Clone, Debug)]
 #[must_use = "a failed soak test only panics in `assert_passed`"]
 pub struct SoakReport {
     pub(super) failures: Vec<String>,
     pub(super) unchecked: Vec<String>,
+    pub(super) figures: Vec<(&'static str, String)>,
+    pub(super) memory_growth_bytes: Option<u64>,
     pub(super) windows: Vec<SoakWindow>,
 }
 
@@ -20,6 +24,16 @@ impl SoakReport {
     /// Returns a message for each limit that could not be checked, with the reason.
     pub fn unchecked(&self) -> &[String] {
         &self.unchecked
+    }
+
+    /// Returns the name and the formatted value of each limit, and of what was measured against it.
+    pub fn figures(&self) -> &[(&'static str, String)] {
+        &self.figures
+    }
+
+    /// Returns the lasting growth of memory after the warm-up, if there were enough readings.
+    pub fn memory_growth_bytes(&self) -> Option<u64> {
+        self.memory_growth_bytes
     }
 
     /// Returns the windows in chronological order. The last one may be shorter than the others.
@@ -36,5 +50,20 @@ impl SoakReport {
     pub fn assert_passed(&self) {
         let problems = [self.failures(), self.unchecked()].concat();
         assert!(problems.is_empty(), "the soak test did not pass:\n  {}", problems.join("\n  "));
+    }
+}
+
+impl fmt::Display for SoakReport {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let problems = [self.failures(), self.unchecked()].concat();
+        let verdict = if problems.is_empty() { "passed" } else { "did not pass" };
+        write!(f, "the soak test {verdict}")?;
+        for problem in problems {
+            write!(f, "\n  {problem}")?;
+        }
+        for (name, value) in &self.figures {
+            write!(f, "\n  {name:<22}{value:>12}")?;
+        }
+        Ok(())
     }
 }

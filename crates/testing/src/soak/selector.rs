@@ -1,6 +1,8 @@
 //! Names the series that a soak test reads.
 
 use crate::Labels;
+use tachometer_engine::columns::{SnapshotExt as _, is_counter};
+use tachometer_engine::{SeriesView, Snapshot, Value};
 
 /// A metric name, and labels that select some of its series.
 #[derive(Clone, Debug)]
@@ -17,5 +19,52 @@ impl Selector {
 
     pub(super) fn labels(&self) -> Vec<(&str, &str)> {
         self.labels.iter().map(|(key, value)| (key.as_str(), value.as_str())).collect()
+    }
+
+    /// Returns whether the metric is a counter that has the selected labels, with any values.
+    pub(super) fn is_counter_with_label_names(&self, snapshot: &Snapshot) -> bool {
+        snapshot.select(&self.name, &[]).any(|series| {
+            // An empty value selects the series that lack the label.
+            let mut required = self.labels.iter().filter(|(_, value)| !value.is_empty());
+            is_counter(series.definition.kind)
+                && required.all(|(key, _)| series.label(key).is_some())
+        })
+    }
+
+    /// Returns whether a selected series of `earlier` is missing from `later`, or was replaced.
+    pub(super) fn has_ended_series(&self, earlier: &Snapshot, later: &Snapshot) -> bool {
+        let labels = self.labels();
+        let mut selected = earlier.select(&self.name, &labels);
+        selected.any(|series| later.value_of_same_series(&series).is_none())
+    }
+
+    /// Returns whether updates that might have been selected went to an overflow series that is not.
+    pub(super) fn has_overflowed(&self, earlier: &Snapshot, later: &Snapshot) -> bool {
+        later.select(&self.name, &[("overflow", "true")]).any(|series| {
+            let before = earlier.value_before(&series).map_or(0.0, total);
+            self.differs_only_by_missing_labels(&series) && total(series.value) != before
+        })
+    }
+
+    fn differs_only_by_missing_labels(&self, series: &SeriesView<'_>) -> bool {
+        let mut lacks_label = false;
+        for (key, value) in &self.labels {
+            match series.label(key) {
+                Some(other) if other != value => return false,
+                Some(_) => {}
+                None => lacks_label |= !value.is_empty(),
+            }
+        }
+        lacks_label
+    }
+}
+
+/// Returns the value of a counter, or the count of a histogram.
+fn total(value: Value<'_>) -> f64 {
+    match value {
+        Value::Counter(count) => count as f64,
+        Value::FloatCounter(total) => total,
+        Value::Histogram(histogram) => histogram.count() as f64,
+        _ => 0.0,
     }
 }

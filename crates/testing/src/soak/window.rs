@@ -17,13 +17,19 @@ pub struct SoakWindow {
     pub succeeded: u64,
     /// The number of operations that failed.
     pub failed: u64,
-    /// The 99th percentile of the latency of successful operations, if there were any.
+    /// The 99th percentile of the latency of successful operations, if there were any and their
+    /// unit is known.
     pub p99: Option<Duration>,
     /// The highest reading of resident memory, if there was any.
     pub resident_bytes: Option<u64>,
 }
 
 impl SoakWindow {
+    /// Returns the share of operations that failed, or 0 if there were none.
+    pub(super) fn error_rate(&self) -> f64 {
+        self.failed as f64 / self.succeeded.saturating_add(self.failed).max(1) as f64
+    }
+
     /// Combines this window with the one that follows it.
     pub(super) fn merge(self, next: SoakWindow) -> SoakWindow {
         SoakWindow {

@@ -2,9 +2,9 @@
 
 use super::*;
 use crate::Random;
-use crate::soak::limits::Growth;
 
 const SEEDS: u64 = 100;
+const LEAK: &str = "resident memory kept growing";
 const MIB: f64 = 1_048_576.0;
 const LIMITS: Limits = Limits {
     window: Duration::from_secs(10),
@@ -25,11 +25,16 @@ struct Second {
 
 const HEALTHY: Second = Second { succeeded: 1_000, failed: 1, p99_ms: 10.0, mebibytes: 100.0 };
 
+/// Returns the length of a run in seconds.
+fn length(seed: u64) -> u64 {
+    600 + Random::stream(seed, "noise", 0).below(3_000)
+}
+
 /// Judges a run of 10 to 60 minutes, with noise in latency and memory. `system` gets the second and
 /// the share of the run that has passed.
 fn run(seed: u64, system: impl Fn(u64, f64) -> Second) -> SoakReport {
-    let mut random = Random::stream(seed, "noise", 0);
-    let seconds = 600 + random.below(3_000);
+    let mut random = Random::stream(seed, "noise", 1);
+    let seconds = length(seed);
     let mut judge = Judge::new(LIMITS);
     let (mut previous, mut window) = (SoakWindow::default(), SoakWindow::default());
     for second in 1..=seconds {
@@ -116,21 +121,104 @@ fn a_burst_of_errors_fails_although_the_whole_run_is_within_the_limit() {
 
 #[test]
 fn a_steady_leak_fails() {
-    const MESSAGE: &str = "resident memory kept growing";
     for seed in 0..SEEDS {
         let period = 5 + Random::new(seed).below(60);
-        assert_fails(seed, MESSAGE, |_, share| with_memory(100.0 + 30.0 * share));
+        assert_fails(seed, LEAK, |_, share| with_memory(100.0 + 30.0 * share));
         // It starts late.
-        assert_fails(seed, MESSAGE, |_, share| with_memory(100.0 + 100.0 * (share - 0.7).max(0.0)));
+        assert_fails(seed, LEAK, |_, share| with_memory(100.0 + 100.0 * (share - 0.7).max(0.0)));
         // It is under a sawtooth.
-        assert_fails(seed, MESSAGE, |second, share| {
+        assert_fails(seed, LEAK, |second, share| {
             with_memory(100.0 + 60.0 * share + 50.0 * sawtooth(second, period))
         });
         // It follows a spike.
-        assert_fails(seed, MESSAGE, |second, share| {
+        assert_fails(seed, LEAK, |second, share| {
             with_memory(if second == 100 { 500.0 } else { 100.0 + 30.0 * share })
         });
     }
+}
+
+#[test]
+fn a_leak_is_found_beside_peaks_dips_steps_and_restarts() {
+    for seed in 0..SEEDS {
+        let mut random = Random::new(seed);
+        let at = random.unit();
+        let size = [50.0, 100.0, 400.0][seed as usize % 3];
+        let leak = |share: f64| 100.0 + size * share;
+        // Peaks and dips are at the start, at the end or in between.
+        let first = [60, length(seed) - 70, 60 + random.below(length(seed) - 130)];
+        let first = first[seed as usize / 3 % 3];
+        assert_fails(seed, LEAK, |second, share| {
+            let is_peak = (first..=first + 70).contains(&second);
+            with_memory(leak(share) + if is_peak { 120.0 } else { 0.0 })
+        });
+        assert_fails(seed, LEAK, |second, share| {
+            with_memory(if (first + 50..=first + 70).contains(&second) {
+                30.0
+            } else {
+                leak(share)
+            })
+        });
+        assert_fails(seed, LEAK, |_, share| {
+            with_memory(leak(share) + if share > at { 20.0 } else { 0.0 })
+        });
+        // A restart frees what has leaked.
+        assert_fails(seed, LEAK, |_, share| {
+            with_memory(leak(1.5 * if share > at { share - at } else { share }))
+        });
+        // The allocator takes memory in a few large pieces.
+        let pieces = (4 + random.below(10)) as f64;
+        assert_fails(seed, LEAK, |_, share| {
+            with_memory(leak((share * pieces + at).floor() / pieces))
+        });
+    }
+}
+
+#[test]
+fn the_measured_growth_is_that_of_the_leak() {
+    for seed in 0..SEEDS {
+        let per_run = [0.0, 5.0, 15.0, 100.0][seed as usize % 4];
+        let report = run(seed, |second, share| {
+            let peak = if (300..320).contains(&second) { 200.0 } else { 0.0 };
+            with_memory(100.0 + per_run * share + peak)
+        });
+        let expected = per_run * (1.0 - 60.0 / length(seed) as f64);
+        let measured = report.memory_growth_bytes().unwrap() as f64 / MIB;
+        assert!((measured - expected).abs() < 2.0 + 0.05 * expected, "seed {seed}: {report}");
+    }
+}
+
+#[test]
+fn peaks_dips_and_a_slow_step_pass() {
+    for seed in 0..SEEDS {
+        let mut random = Random::new(seed);
+        let (at, width) = (random.unit(), random.unit());
+        for (start, level) in [(0.0, 250.0), (at, 250.0), (0.9, 250.0), (at, 50.0), (0.9, 50.0)] {
+            assert_passes(seed, |_, share| {
+                with_memory(if (start..=start + 0.1).contains(&share) { level } else { 100.0 })
+            });
+        }
+        assert_passes(seed, |_, share| {
+            with_memory(100.0 + 100.0 * ((share - at) / (0.09 * width)).clamp(0.0, 1.0))
+        });
+    }
+}
+
+#[test]
+fn memory_is_unchecked_unless_its_readings_cover_the_run() {
+    let unchecked = |end: u64, has_reading: fn(u64) -> bool| {
+        let mut judge = Judge::new(LIMITS);
+        for second in (1..=end).filter(|second| has_reading(*second)) {
+            judge.add_memory(Duration::from_secs(second), 100 << 20);
+        }
+        let rest = SoakWindow { end: Duration::from_secs(end), ..SoakWindow::default() };
+        judge.finish(rest, &rest).unchecked().concat()
+    };
+    assert!(unchecked(74, |_| true).contains("it needs 16 readings"));
+    assert_eq!(unchecked(75, |_| true), "");
+    assert_eq!(unchecked(600, |second| second % 30 == 0), "");
+    assert!(unchecked(600, |second| second <= 300).contains("no reading for 300.0s"));
+    assert!(unchecked(600, |second| second >= 300).contains("no reading for 240.0s"));
+    assert!(unchecked(600, |second| !(201..400).contains(&second)).contains("for 200.0s"));
 }
 
 #[test]
@@ -144,7 +232,9 @@ fn a_leak_within_the_limit_passes() {
 fn a_sawtooth_passes() {
     for seed in 0..SEEDS {
         let mut random = Random::new(seed);
-        let (period, phase) = (5 + random.below(400), random.below(400));
+        // The time after the warm-up holds two teeth or more.
+        let longest = (length(seed) - 60) / 2;
+        let (period, phase) = ((5 + random.below(400)).min(longest - 10), random.below(400));
         assert_passes(seed, |second, _| {
             with_memory(100.0 + 100.0 * sawtooth(second + phase, period))
         });
