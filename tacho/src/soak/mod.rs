@@ -6,6 +6,7 @@
 //! and has [`tachometer::testing::Soak`] judge it. [`cluster`] has the code shared by the cluster
 //! workloads, and [`faults`] plans the Raft faults.
 
+pub mod allocator;
 pub mod args;
 pub mod cluster;
 pub mod faults;

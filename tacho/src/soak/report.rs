@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 use tachometer::testing::ProcessMemory;
 
 use super::windows::{Window, write_windows};
@@ -50,8 +50,14 @@ pub struct Report {
     pub seed: u64,
     pub status: Verdict,
     pub errors: Vec<String>,
-    /// The limits that could not be checked.
+    /// The limits that could not be checked, if the run failed for another reason or was stopped.
+    /// Otherwise they are errors.
     pub warnings: Vec<String>,
+    /// The name and the formatted value of each limit, and of what was measured against it.
+    #[serde(serialize_with = "as_map")]
+    pub figures: Vec<(&'static str, String)>,
+    /// The lasting growth of memory after the warm-up, if there were enough readings.
+    pub memory_growth_bytes: Option<u64>,
     #[serde(serialize_with = "as_seconds", rename = "seconds")]
     pub duration: Duration,
     pub operations: u64,
@@ -66,6 +72,10 @@ pub struct Report {
     /// The number of events dropped because the timeline was full.
     #[serde(rename = "events_not_kept")]
     pub dropped_events: u64,
+}
+
+fn as_map<S: Serializer>(pairs: &[(&str, String)], serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.collect_map(pairs.iter().map(|(name, value)| (name, value)))
 }
 
 impl Report {
@@ -97,6 +107,7 @@ impl fmt::Display for Report {
             ("succeeded per second", format_integer(self.per_second as u64)),
         ];
         write_facts(f, rows)?;
+        write_facts(f, self.figures.iter().cloned())?;
         write_distributions(f, self.latency.as_slice())?;
         write_windows(f, &self.windows, false)?;
         writeln!(f, "\n{:<12}{:>14}{:>14}{:>10}", "memory", "resident", "virtual", "threads")?;
@@ -131,6 +142,8 @@ mod tests {
             status: Verdict::Failed,
             errors: vec!["too slow".to_owned(), "too large".to_owned()],
             warnings: vec!["too short".to_owned()],
+            figures: vec![("memory growth", "2.0 MiB".to_owned())],
+            memory_growth_bytes: Some(2 << 20),
             duration: Duration::from_secs(60),
             operations: 60_006,
             succeeded: 60_000,
@@ -152,6 +165,7 @@ soak of raft, seed 42: failed
   succeeded                           60,000
   failed                                   6
   succeeded per second                 1,000
+  memory growth                      2.0 MiB
 
 memory            resident       virtual   threads
        0.0s       10.0 MiB     160.0 MiB         9
@@ -161,6 +175,7 @@ memory            resident       virtual   threads
         // A day with one reading per minute is thinned out. Each printed row has "MiB" twice.
         let long = Report {
             memory: (0..=1_440).map(|at| reading(60 * at, at)).collect(),
+            figures: Vec::new(),
             ..report.clone()
         };
         let text = long.to_string();
@@ -171,6 +186,7 @@ memory            resident       virtual   threads
         assert!(text.contains("1440.0 MiB"), "the last reading is shown: {text}");
         assert_eq!(report.error_message(), "too slow; too large");
         let json = serde_json::to_value(&report).unwrap();
+        assert_eq!(json["figures"]["memory growth"], "2.0 MiB");
         assert_eq!((&json["status"], &json["seconds"]), (&"failed".into(), &60.0.into()));
         assert_eq!(
             (&json["memory"][1]["at"], &json["errors"][0]),

@@ -10,6 +10,7 @@ use tachometer::testing::artifact::{Artifact, ArtifactBuilder};
 use tachometer::testing::{ProcessMemory, Soak};
 use tachometer::{Engine, Registry, Snapshot};
 
+use super::allocator;
 use super::args::{SoakArgs, WorkloadKind};
 use super::cluster::ClusterWorkload;
 use super::operations::{LATENCY, Operations, totals};
@@ -45,6 +46,7 @@ const ARTIFACT_TIMEOUT: Duration = Duration::from_secs(20);
 /// an error.
 pub fn run(args: &SoakArgs) -> anyhow::Result<Report> {
     args.check()?;
+    allocator::return_large_blocks();
     match args.workload {
         WorkloadKind::Raft => run_workload::<ClusterWorkload<raft::cluster::Cluster>>(args),
         WorkloadKind::HotStuff => run_workload::<ClusterWorkload<hotstuff::cluster::Cluster>>(args),
@@ -232,6 +234,11 @@ impl Observer<'_> {
         if let Some(panics @ 1..) = self.artifact.as_ref().map(Artifact::panics) {
             errors.push(format!("{panics} threads panicked; their messages are in the artifact"));
         }
+        let mut warnings = judged.unchecked().to_vec();
+        if errors.is_empty() && !was_interrupted {
+            // A limit that was not checked must not pass.
+            errors.append(&mut warnings);
+        }
         let status = if !errors.is_empty() {
             Verdict::Failed
         } else if was_interrupted {
@@ -248,7 +255,9 @@ impl Observer<'_> {
             seed: self.seed,
             status,
             errors,
-            warnings: judged.unchecked().to_vec(),
+            warnings,
+            figures: judged.figures().to_vec(),
+            memory_growth_bytes: judged.memory_growth_bytes(),
             duration,
             operations: totals.succeeded + totals.failed,
             succeeded: totals.succeeded,

@@ -32,10 +32,11 @@ fn run_artifact_command(line: &str, files: &[&Path]) -> String {
 fn passed_and_failed_soaks_leave_artifacts_that_can_be_compared() {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("run.json");
-    let (output, report, err) = soak_record_workload("--seed 7", &file);
+    let (output, report, err) = soak_record_workload("--seed 7 --max-p99 1h", &file);
     assert!(output.status.success(), "{err}");
     assert!(err.starts_with("soak of record, seed 7\n") && err.contains(" left  "), "{err}");
     assert_eq!((&report["status"], &report["seed"]), (&"passed".into(), &7.into()));
+    assert_eq!(report["figures"]["p99 limit"], "3600s");
     let number = |value: &Value| value.as_f64().expect("a number");
     let succeeded = number(&report["succeeded"]);
     // The run should do 400 operations per second for two seconds. The bounds are loose, because a
@@ -73,6 +74,7 @@ fn passed_and_failed_soaks_leave_artifacts_that_can_be_compared() {
     for part in [
         "seed                        7\n",
         "soak_operation_duration_seconds",
+        "soak_p99_limit              3600s\n",
         "\nwindows ",
         "resident",
         "soak_first_of_pair_total",
@@ -116,6 +118,16 @@ fn check_exceeded_limit_fails_the_run(file: &Path) {
     assert!(err.contains("tacho: the soak failed: the 99th percentile"), "{err}");
     let run = Run::read(file).expect("an artifact");
     assert_eq!((run.status, run.error.as_deref()), (Status::Failed, Some(error)));
+}
+
+#[test]
+fn a_run_that_is_too_short_for_its_memory_limit_fails() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let file = folder.path().join("run.json");
+    let (output, report, err) = soak_record_workload("--max-memory-growth 20%", &file);
+    assert_eq!((output.status.code(), &report["status"]), (Some(1), &"failed".into()), "{err}");
+    assert!(err.contains("the soak failed: memory growth was not checked"), "{err}");
+    assert_eq!(Run::read(&file).expect("an artifact").status, Status::Failed);
 }
 
 #[test]
