@@ -11,30 +11,26 @@ use super::faults;
 use super::workload::Settings;
 use crate::raft::client::Client;
 use crate::raft::cluster::Cluster;
-use crate::raft::config::{ClusterConfig, ENTRIES_KEPT_BEHIND_SNAPSHOT, SNAPSHOT_AFTER_ENTRIES};
+use crate::raft::config::ClusterConfig;
 use crate::system::RunContext;
 
 /// The largest number of distinct keys, which bounds the size of the state and its snapshots.
 const MAX_KEYS: u64 = 16_384;
 
-/// The state and the log are sized for this many seconds of writes. At a low rate, their full sizes
-/// would take many minutes to fill, which cannot be told from a leak.
+/// At a fixed rate, there are only as many keys as this many seconds of writes. A state that takes
+/// many minutes to fill cannot be told from a leak.
 const SECONDS_TO_FILL: f64 = 10.0;
 
-/// Returns the number of writes in [`SECONDS_TO_FILL`] within the given bounds, or `max` if the
-/// rate is not limited.
-fn writes_to_fill(settings: &Settings, min: u64, max: u64) -> u64 {
-    match settings.rate {
-        Some(rate) => ((rate * SECONDS_TO_FILL) as u64).clamp(min, max),
-        None => max,
-    }
-}
+/// The number of entries between snapshots. A log holds up to twice as many. On a slow disk it takes
+/// minutes to fill, so it must be small beside the rest of the process.
+const SNAPSHOT_AFTER_ENTRIES: u64 = 500;
 
 impl SoakCluster for Cluster {
     const NAME: &'static str = "raft";
 
     fn max_payload(settings: &Settings) -> u64 {
-        writes_to_fill(settings, 1, MAX_KEYS) - 1
+        let keys = settings.rate.map_or(MAX_KEYS, |rate| (rate * SECONDS_TO_FILL) as u64);
+        keys.clamp(1, MAX_KEYS) - 1
     }
 
     fn facts(args: &SoakArgs) -> Vec<(&'static str, Fact)> {
@@ -44,12 +40,10 @@ impl SoakCluster for Cluster {
     async fn start_for_soak(settings: &Settings) -> anyhow::Result<Self> {
         let parent_folder = settings.folder.clone();
         let metrics = Some(settings.registry().clone());
-        let snapshot_after_entries =
-            writes_to_fill(settings, ENTRIES_KEPT_BEHIND_SNAPSHOT, SNAPSHOT_AFTER_ENTRIES);
         let config = ClusterConfig {
             metrics,
             parent_folder,
-            snapshot_after_entries,
+            snapshot_after_entries: SNAPSHOT_AFTER_ENTRIES,
             ..ClusterConfig::new(settings.log)
         };
         Cluster::start(config).await
