@@ -1,7 +1,11 @@
 //! The labels by which the alerts, the diagnosis and a fleet tell the nodes of a cluster apart.
 
 /// Labels that identify a cluster. Nodes of different clusters are unrelated.
-pub const CLUSTER_LABELS: [&str; 4] = ["cluster", "job", "namespace", "region"];
+pub const CLUSTER_LABELS: [&str; 6] =
+    ["cluster", "job", "namespace", "region", "env", "environment"];
+
+/// Those of the [`CLUSTER_LABELS`] that one cluster may span, if the series of its nodes show that.
+pub const SPANNED_LABELS: [&str; 3] = ["job", "namespace", "region"];
 
 /// Labels that identify a consensus group within a cluster.
 pub const GROUP_LABELS: [&str; 3] = ["group", "shard", "partition"];

@@ -18,7 +18,7 @@ use super::bundles::{self, Bundle, PanelSpec};
 use super::names::Names;
 use super::slowest::{self, Operation};
 use super::state::{POINTS, Selection};
-use super::validators::{self, Validator};
+use super::validators::{self, LabelRoles, Validator};
 use super::view::{Alert, Health, Line, Panel, View};
 use super::worst::{self, Order};
 use crate::access::{credentials_error, explain_error};
@@ -219,9 +219,9 @@ impl Poller {
         let mut panels = self.all_bundles().flat_map(Bundle::panels);
         panels.find(|panel| selection.tab == 0 && panel.metric == validators::STATE)?;
         let grid = Grid::new(self.now, selection.range, POINTS);
-        Some(validators::worst_first(
-            &self.instant_query(&validators::query(selection.range), grid)?,
-        ))
+        let roles: LabelRoles = self.get_json("/page/roles").unwrap_or_default();
+        let samples = self.instant_query(&validators::query(&roles, selection.range), grid)?;
+        Some(validators::worst_first(&roles, &samples))
     }
 
     /// Finds out what the bundles call a replica, and which node runs on each target of a fleet.

@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use ratatui::style::Stylize;
 use ratatui::text::Line as Row;
+use serde::Deserialize;
 use tachometer::catalogue::hotstuff2::Conduct;
 use tachometer::query::InstantSample;
-use tachometer_catalogue::labels::{CLUSTER_LABELS, GROUP_LABELS};
+use tachometer_diagnosis::Layout;
 
 use super::format::format_value;
 
@@ -21,9 +22,23 @@ pub struct Validator {
     facts: [f64; 4],
 }
 
+/// The roles of labels, from the response of `/page/roles`.
+#[derive(Debug, Deserialize)]
+pub(super) struct LabelRoles {
+    /// The labels that together identify a chain.
+    groups: Vec<String>,
+}
+
+impl Default for LabelRoles {
+    /// Returns the usual roles, for a process that reports none.
+    fn default() -> LabelRoles {
+        LabelRoles { groups: Layout::default().groups() }
+    }
+}
+
 /// Returns one query for all facts, with the misses in `range`. Each is the worst that a node reports.
-pub(super) fn query(range: Duration) -> String {
-    let chain = [&CLUSTER_LABELS[..], &GROUP_LABELS].concat().join(", ");
+pub(super) fn query(roles: &LabelRoles, range: Duration) -> String {
+    let chain = roles.groups.join(", ");
     let missed = |duty| {
         format!(
             "round(increase(hotstuff_validator_missed_{duty}_total[{}s]))",
@@ -38,10 +53,10 @@ pub(super) fn query(range: Duration) -> String {
 }
 
 /// Reads the result of [`query`].
-pub(super) fn worst_first(samples: &[InstantSample]) -> Vec<Validator> {
+pub(super) fn worst_first(roles: &LabelRoles, samples: &[InstantSample]) -> Vec<Validator> {
     let mut all: BTreeMap<_, [Option<f64>; 4]> = BTreeMap::new();
     for InstantSample { labels, value, .. } in samples {
-        let chain = CLUSTER_LABELS.iter().chain(&GROUP_LABELS).filter_map(|name| labels.get(name));
+        let chain = roles.groups.iter().filter_map(|name| labels.get(name));
         let name = labels.get("validator").unwrap_or_default();
         let facts = all.entry((Vec::from_iter(chain).join(" "), name)).or_default();
         if let Some(fact) =
@@ -76,4 +91,36 @@ pub(super) fn rows(validators: &[Validator]) -> Vec<Row<'static>> {
         });
     let headings = row(["validator", "state", "power", "missed proposals", "missed votes"]).dim();
     std::iter::once(headings).chain(rows).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use tachometer::query::{Answer, METRIC_NAME, Query, Settings};
+    use test_support::promql::memory::MemorySource;
+
+    use super::*;
+
+    /// Returns the name and the state in each row, for two validators `a` that differ only in `label`.
+    fn table(roles: &LabelRoles, label: &str) -> Vec<(String, f64)> {
+        let mut source = MemorySource::default();
+        for (value, state) in [("prod", 0.0), ("staging", 1.0)] {
+            let labels = [(METRIC_NAME, STATE), ("validator", "a"), (label, value)];
+            source = source.with(&labels, &[(0, state)]);
+        }
+        let query = Query::parse(&query(roles, Duration::from_secs(60))).unwrap();
+        let answer = query.instant(&source, 0, &Settings::default()).unwrap();
+        let Answer::Vector(samples) = answer else { panic!("{answer:?}") };
+        worst_first(roles, &samples).into_iter().map(|it| (it.name, it.facts[0])).collect()
+    }
+
+    #[test]
+    fn the_validators_of_two_chains_have_a_row_each() {
+        let apart = [("a (staging)".to_owned(), 1.0), ("a (prod)".to_owned(), 0.0)];
+        for label in ["cluster", "env", "environment"] {
+            assert_eq!(table(&LabelRoles::default(), label), apart, "{label}");
+        }
+        assert_eq!(table(&LabelRoles::default(), "site"), [("a".to_owned(), 1.0)]);
+        let given = serde_json::from_str(r#"{"clusters": ["site"], "groups": ["site"]}"#).unwrap();
+        assert_eq!(table(&given, "site"), apart);
+    }
 }

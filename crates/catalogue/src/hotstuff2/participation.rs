@@ -3,6 +3,7 @@
 
 use super::limits::{BEHIND_BLOCKS, BEHIND_WINDOW};
 use super::{ConsensusMetrics, MAX_VALIDATORS};
+use crate::labels::CLUSTER_LABELS;
 use crate::served::node_labels;
 use std::time::Duration;
 use tachometer_engine::Combine::{Max, Min};
@@ -86,9 +87,18 @@ fn behind() -> String {
 
 /// Selects the targets of a chain whose node is gone, by the series with which a scraper remembers them.
 /// Other alerts page if no node is left, or if the scrapes of a fleet fail.
-const GONE: &str = "raft:node_known:timestamp_seconds > 0 and on (job, instance) up \
-    unless on (job, instance) raft_commit_index unless on (instance) fleet_target_up == 0 \
-    and on (cluster, job, namespace) hotstuff_own_state";
+#[inline]
+fn gone() -> String {
+    // A chain may have one validator in each region, and no label tells a scraper that they belong together.
+    let mut chain = CLUSTER_LABELS.to_vec();
+    chain.retain(|name| *name != "region");
+    format!(
+        "raft:node_known:timestamp_seconds > 0 and on (job, instance) up \
+         unless on (job, instance) raft_commit_index unless on (instance) fleet_target_up == 0 \
+         and on ({}) hotstuff_own_state",
+        chain.join(", ")
+    )
+}
 
 /// Selects the nodes that restart again and again before their first commit is due.
 const RESTARTING: &str = "hotstuff_own_state and changes(hotstuff_committed_height[2m]) == 0 \
@@ -125,7 +135,7 @@ bundle! {
         pub own_state: Gauge = "own_state"
             => asks("Does this validator vote and propose?"), titled("Own participation"), combined(Max), states(STATES),
                step(BEHIND, behind()),
-               alert(Alert::when("HotStuffOwnValidatorFailing", format!("hotstuff_own_state > 0 or {} or {BEHIND} or {GONE} or {RESTARTING}", stalled("and")))
+               alert(Alert::when("HotStuffOwnValidatorFailing", format!("hotstuff_own_state > 0 or {} or {BEHIND} or {} or {RESTARTING}", stalled("and"), gone()))
                    .hold(Duration::from_secs(3))
                    .severity(Severity::Critical)
                    .component("consensus")

@@ -4,15 +4,14 @@
 //! mistake would let a healthy cluster hide a dead one.
 
 use std::collections::BTreeSet;
-use tachometer_catalogue::labels::{CLUSTER_LABELS, GROUP_LABELS, PROCESS_LABELS, REPLICA_LABELS};
+use tachometer_catalogue::labels::{
+    CLUSTER_LABELS, GROUP_LABELS, PROCESS_LABELS, REPLICA_LABELS, SPANNED_LABELS,
+};
 use tachometer_query::syntax::Grouping;
 use tachometer_query::{Labels, METRIC_NAME};
 
 /// The recorded series with the operator's setting, in the labels `label` and `role`.
 pub const ROLE_SERIES: &str = "raft:label_role:info";
-
-/// Further labels with which people separate clusters.
-const STAGE_LABELS: [&str; 2] = ["env", "environment"];
 
 /// Further labels that Kubernetes and people usually give to each node, or change in a rolling update.
 pub(super) const USUAL_NODE_LABELS: [&str; 13] = [
@@ -64,8 +63,10 @@ impl Roles {
 
     /// Whether the series of the nodes may decide the role of the label `name`.
     pub(super) fn leaves_open(&self, name: &str) -> bool {
-        let mut fixed = GROUP_LABELS.iter().chain(&STAGE_LABELS).chain(&["cluster", "remainder"]);
-        !(self.node.contains(name) || self.cluster.contains(name) || fixed.any(|it| *it == name))
+        let is_fixed = GROUP_LABELS.contains(&name)
+            || name == "remainder"
+            || CLUSTER_LABELS.contains(&name) && !SPANNED_LABELS.contains(&name);
+        !(is_fixed || self.node.contains(name) || self.cluster.contains(name))
     }
 
     pub(crate) fn node_labels(&self) -> impl Iterator<Item = &str> {
@@ -80,7 +81,7 @@ impl Roles {
 
     /// Returns the labels that separate clusters.
     pub fn clusters(&self) -> Vec<String> {
-        let mut names = CLUSTER_LABELS.into_iter().chain(STAGE_LABELS).map(str::to_owned).collect();
+        let mut names = CLUSTER_LABELS.map(str::to_owned).to_vec();
         exchange(&mut names, &self.node, &self.cluster);
         names
     }

@@ -1,5 +1,5 @@
-//! `/page/roles`: the labels that separate clusters, groups and nodes at `time`. Like the files beside
-//! it, this is private to the dashboard.
+//! `/page/roles`: the labels that separate clusters, groups and nodes at `time`. This is private to the
+//! dashboard and `tacho top`.
 
 use super::parameters::time;
 use super::{Api, Form, JsonResult};

@@ -7,6 +7,7 @@
 export const REPORTERS = ["replica", "node", "node_id"];
 /** Labels that name the peer that a series is about. */
 export const PEERS = ["peer", "follower", "validator"];
+// A test compares this list and those in `labelRoles` with the catalogue's `labels.rs`, which defines them.
 const CLUSTERS = ["cluster", "job", "namespace", "region", "env", "environment"];
 /** The roles of labels. These are the usual ones, until the listener has inferred others. */
 export const labelRoles = {

@@ -109,3 +109,19 @@ fn text_and_lines_have_contrast_in_both_themes() {
         }
     }
 }
+
+/// The files are served as they are, so the script has a copy for when the listener cannot infer the roles.
+#[test]
+fn the_usual_roles_of_labels_are_those_of_the_catalogue() {
+    use tachometer_catalogue::labels::{
+        CLUSTER_LABELS, GROUP_LABELS, PROCESS_LABELS, REPLICA_LABELS,
+    };
+    let places = [&PROCESS_LABELS[..], &REPLICA_LABELS].concat();
+    for expected in [
+        format!("const CLUSTERS = {CLUSTER_LABELS:?};"),
+        format!("groups: [...CLUSTERS, \"{}\"],", GROUP_LABELS.join("\", \"")),
+        format!("places: {places:?},"),
+    ] {
+        assert!(include_str!("nodes.js").contains(&expected), "nodes.js lacks {expected}");
+    }
+}

@@ -243,6 +243,7 @@ fn one_dead_validator_of_several_pages_for_as_long_as_it_is_a_target() {
         .node("job='bft',instance='a'", "", &[Up(100)])
         .node("job='bft',instance='b'", "", &[Up(20), Down(60), Gone(20)])
         .node("job='raft',instance='c'", "", &[Up(20), Down(80)])
+        .node("job='bft',env='other',instance='d'", "", &[Up(20), Down(80)])
         .series("hotstuff_own_state{job='bft',instance='a'}", "0x99");
     let (alert, dead) = ("alertname='HotStuffOwnValidatorFailing'", ["{job='bft',instance='b'}"]);
     let case = case.never_fires("5m", alert).fires("6m", alert, &dead).fires("19m", alert, &dead);

@@ -214,6 +214,18 @@ fn nodes_of_different_clusters_or_processes_stay_apart() {
 }
 
 #[test]
+fn the_fault_of_one_environment_explains_no_alert_of_another() {
+    for label in ["env", "environment"] {
+        let silent = |stage| format!("Silent {label}={stage} node=1 follower=3");
+        let own = cause_of("node 3", &["Silent"]);
+        assert_eq!(causes_of(&[&silent("prod"), &silent("staging")]), [own.clone(), own.clone()]);
+        let symptom = format!("Flapping {label}=prod component=consensus");
+        let unexplained = (None, vec!["Flapping".to_owned()]);
+        assert_eq!(causes_of(&[&silent("staging"), &symptom]), [own, unexplained], "{label}");
+    }
+}
+
+#[test]
 fn a_node_that_is_cut_off_names_itself() {
     let no_leader = "RaftNoLeader node=2 component=consensus";
     let calls = ["RaftRpcErrors node=2 peer=1", "RaftRpcErrors node=2 peer=3"];
