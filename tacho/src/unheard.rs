@@ -19,8 +19,11 @@ use std::time::Duration;
 
 use tachometer::declare::{Alert, Bundle, Series, Severity};
 use tachometer::rules::RuleFile;
-use tachometer_catalogue::pushgateway::{self, MAX_PUSH_AGE, NODE};
+use tachometer_catalogue::pushgateway::{self, NODE};
 use tachometer_diagnosis::Layout;
+use tachometer_support::late::{
+    LONGEST_INTERVAL, MAX_RELAYED_AGE, MEMORY_SECONDS, RECENT, RESTART_HOURS,
+};
 
 use crate::terminal;
 
@@ -48,13 +51,8 @@ const UNHEARD: &str = "service:unheard:timestamp_seconds";
 /// The same for a service whose nodes have all left.
 const GONE: &str = "service:gone:timestamp_seconds";
 
-/// How long an alert outlasts those series. The service may have been removed on purpose.
-const MEMORY_SECONDS: u64 = 24 * 3_600;
-/// How long a node has a state after its series have ended. That is less than the lookback of five
-/// minutes, so a node that falls silent never seems to have left.
-const RECENT: &str = "[4m]";
-/// For a longer interval, `sampled_every` extends [`RECENT`].
-const LONGEST_INTERVAL: Duration = Duration::from_secs(60);
+/// How long a node has a state after its series have ended.
+const RECENT_MINUTES: u64 = RECENT.as_secs() / 60;
 /// How long a service may have no node while it is deployed again.
 const REDEPLOYMENT: Duration = Duration::from_secs(300);
 /// An alert needs a lack of samples both now and in this range. Unlike `for`, that also finds a delay
@@ -87,11 +85,11 @@ pub(crate) fn rules(bundles: &[Bundle], interval: Duration) -> Option<RuleFile> 
     let unheard = format!(
         "time() * (max by ({cluster}, bundle) ({STATE}) == bool 1) \
          or 0 * ({UNHEARD} > 0) and on ({cluster}) {ALL_UP} == 1 \
-         or last_over_time({UNHEARD}[1h]) > time() - {MEMORY_SECONDS}"
+         or last_over_time({UNHEARD}[{RESTART_HOURS}h]) > time() - {MEMORY_SECONDS}"
     );
     let gone = format!(
         "time() * (max by ({cluster}, bundle) ({STATE}) < bool 0) \
-         or last_over_time({GONE}[1h]) > time() - {MEMORY_SECONDS}"
+         or last_over_time({GONE}[{RESTART_HOURS}h]) > time() - {MEMORY_SECONDS}"
     );
     series = series
         .step(SAMPLED, labelled.join(" or "))
@@ -124,7 +122,7 @@ fn raft_states(nodes: &str) -> String {
     let index = "raft_commit_index";
     format!(
         "2 * {nodes} (count_over_time({index}[15s]) > 1 or {index} and on (job, instance) up) \
-         or {nodes} ({index}) or 0 * {nodes} (present_over_time({index}{RECENT}))"
+         or {nodes} ({index}) or 0 * {nodes} (present_over_time({index}[{RECENT_MINUTES}m]))"
     )
 }
 
@@ -133,7 +131,7 @@ fn service_states(selectors: &[&str], nodes: &str) -> String {
     let (mut heard, mut recent) = (Vec::new(), Vec::new());
     for selector in selectors {
         heard.push(format!("count_over_time({selector}[15s]) > 1"));
-        recent.push(format!("present_over_time({selector}{RECENT})"));
+        recent.push(format!("present_over_time({selector}[{RECENT_MINUTES}m])"));
     }
     let (heard, present, recent) =
         (heard.join(" or "), selectors.join(" or "), recent.join(" or "));
@@ -147,7 +145,7 @@ fn service_states(selectors: &[&str], nodes: &str) -> String {
 
 /// Returns [`FRESH`]. If several groups may be those of a node, all of them must be dead.
 fn fresh_states(cluster: &str) -> String {
-    let limit = MAX_PUSH_AGE.as_secs();
+    let limit = MAX_RELAYED_AGE.as_secs();
     let dead = |shared: &str| format!("time() - max by ({shared}) (push_time_seconds) > {limit}");
     let repeated = pushgateway::repeated(&format!("clamp_max({SAMPLED}, 1)"), cluster, dead);
     format!("{repeated} or {SAMPLED}")

@@ -10,12 +10,7 @@ use tachometer_catalogue::served::raft_group_bundles;
 use tachometer_diagnosis::{Roles, SHORTEST_INTERVAL, Verdict, is_reviewed};
 use tachometer_query::bound::Reading;
 use tachometer_query::{Labels, QueryError};
-
-/// After so many scrape intervals without a sample, the shortest window is about to have no rate.
-const SILENT_INTERVALS: f64 = 2.0;
-/// For so many intervals after its series has ended, a replica stays silent. `RaftClusterDown` has
-/// fired by then.
-const HANDOVER_INTERVALS: f64 = 4.0;
+use tachometer_support::late::{HANDOVER_INTERVALS, SILENT_INTERVALS};
 
 /// A metric that exists wherever Raft groups share their series.
 const SHARED_GROUPS: &str = "raft_groups_shares";
@@ -150,14 +145,15 @@ impl SilentReplicas {
         let now = reading.now_ms as f64 / 1e3;
         self.silent.retain(|_, until| now <= *until);
         let times = verdict.sample_times(reading)?;
+        let silent_after = |interval: f64| f64::from(SILENT_INTERVALS) * interval;
         let mut interval = 0.0;
-        if times.iter().any(|(_, time)| now - time > SILENT_INTERVALS * SHORTEST_INTERVAL) {
+        if times.iter().any(|(_, time)| now - time > silent_after(SHORTEST_INTERVAL)) {
             interval = verdict.scrape_interval(reading)?;
         }
         self.reporting.clear();
         for (replica, time) in times {
-            if interval > 0.0 && now - time > SILENT_INTERVALS * interval {
-                self.silent.insert(replica, now + HANDOVER_INTERVALS * interval);
+            if interval > 0.0 && now - time > silent_after(interval) {
+                self.silent.insert(replica, now + f64::from(HANDOVER_INTERVALS) * interval);
             } else {
                 self.silent.remove(&replica);
                 self.reporting.push(replica);

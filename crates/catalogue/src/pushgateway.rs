@@ -1,11 +1,6 @@
 //! Finds the nodes whose values a Pushgateway only repeats, for both the rules and the diagnosis. This
 //! module is only for the other tachometer crates.
 
-use std::time::Duration;
-
-/// The age at which a group is dead. Pushes may be much rarer than scrapes.
-pub const MAX_PUSH_AGE: Duration = Duration::from_secs(120);
-
 /// The labels that name a node in its cluster, even if a relay is scraped without `honor_labels`.
 pub const NODE: &str = "instance, exported_job, exported_instance";
 

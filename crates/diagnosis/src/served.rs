@@ -7,6 +7,7 @@ use tachometer_catalogue::served::{OUTAGE_SHARE, groups_and_canaries, share};
 use tachometer_catalogue::thresholds::{DEFAULT_LATENCY, FAILED_SHARE};
 use tachometer_query::syntax::Inspect as _;
 use tachometer_query::{Query, QueryError};
+use tachometer_support::late::WINDOW_INTERVALS;
 
 /// Returns the share of the requests that suffer, for each operation of a group and for each canary where that
 /// is large enough for a page. Unlike the page, this does not wait to see whether it lasts.
@@ -27,8 +28,8 @@ fn suffering_shares(
     seconds: u64,
     run: Run<'_>,
 ) -> Result<Samples, QueryError> {
-    // As in the rules, a window has at least four samples.
-    let window = format!("{}s", seconds.max(4 * evidence.interval.seconds as u64));
+    let shortest = u64::from(WINDOW_INTERVALS) * evidence.interval.seconds as u64;
+    let window = format!("{}s", seconds.max(shortest));
     let nodes = evidence.roster.roles.nodes();
     let mut shares = Vec::new();
     for requests in groups_and_canaries(&window) {

@@ -11,17 +11,16 @@ use crate::finding::facts::facts;
 use crate::finding::fault::{Strength, duration, percent};
 use crate::finding::{Finding, merge};
 use crate::reader::{Reader, run_once};
-use crate::roster::absent::{MEMORY_HOURS, discontinuities, vanished};
+use crate::roster::absent::{discontinuities, vanished};
 use crate::{served, unchecked};
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::time::Duration;
 use tachometer_query::bound::{BindingBudget, Reading};
 use tachometer_query::{QueryError, Settings, Source};
+use tachometer_support::late::{MEMORY_HOURS, max_relayed_seconds};
 use tachometer_support::sort;
 
-/// Samples that are older, in seconds, say nothing about the present, even if a relay repeats them.
-const OLDEST_SAMPLE: f64 = 120.0;
 /// The seconds in which a node that a leader has added learns that it is a member.
 const TIME_TO_JOIN: f64 = 30.0;
 
@@ -228,7 +227,7 @@ fn old_samples<'a>(
     nodes: impl Iterator<Item = &'a Replica>,
 ) -> Option<String> {
     let age = nodes.map(|replica| evidence.age(replica)).fold(0.0, f64::max);
-    (age > OLDEST_SAMPLE.max(2.0 * evidence.interval.seconds))
+    (age > max_relayed_seconds(evidence.interval.seconds))
         .then(|| format!("The newest samples of a node are {} old.", duration(age)))
 }
 

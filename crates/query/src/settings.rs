@@ -11,7 +11,7 @@ use tachometer_support::limits::{
 use tachometer_support::sync::Mutex;
 
 /// The default of [`Settings::lookback`], as in Prometheus.
-pub const DEFAULT_LOOKBACK: Duration = Duration::from_secs(300);
+pub const DEFAULT_LOOKBACK: Duration = tachometer_support::late::LOOKBACK;
 
 /// Evaluation settings and limits for a query.
 ///

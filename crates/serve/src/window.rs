@@ -6,6 +6,7 @@ use std::collections::HashSet;
 use std::time::Duration;
 use tachometer_query::syntax::Inspect;
 use tachometer_query::{Content, METRIC_NAME, MatchOp, Matcher, Query, Series, Source};
+use tachometer_support::late::WINDOW_INTERVALS;
 
 /// The kind of chart that a window is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -94,7 +95,7 @@ pub(crate) fn fit_window(
         // A rate needs two samples. A window of three or four times the spacing leaves a margin for
         // late or missing samples.
         let min_window = match chart {
-            Chart::Line => (step + spacing).max(spacing * 4),
+            Chart::Line => (step + spacing).max(spacing * WINDOW_INTERVALS),
             Chart::Column => (step + spacing).max(spacing * 3),
         };
         if min_window <= window {

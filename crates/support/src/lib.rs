@@ -6,6 +6,7 @@
 pub mod changes;
 mod future;
 pub mod input;
+pub mod late;
 pub mod limits;
 pub mod own_requests;
 pub mod sort;

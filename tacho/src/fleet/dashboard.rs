@@ -14,6 +14,7 @@ use tachometer::config::Span;
 use tachometer::declare::{Bundle, Series};
 use tachometer::query::{Answer, Query, QueryError, Settings, Source};
 use tachometer::serve::{EndpointError, EndpointRequest, rate_window};
+use tachometer_support::late::WINDOW_INTERVALS;
 
 use super::batches::for_each_batch;
 use super::coverage::Coverage;
@@ -329,7 +330,7 @@ impl Dashboard {
 
     /// The shortest window for `rate()`: a minute, or four scrape intervals if that is longer.
     fn min_rate_window(&self) -> Duration {
-        MIN_RANGE.max(self.interval * 4)
+        MIN_RANGE.max(self.interval * WINDOW_INTERVALS)
     }
 
     fn instant_query(&self, query: &str) -> Result<Answer, EndpointError> {

@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use tacho_bench::median;
 use tachometer::query::{Answer, Query, QueryError, Settings, Source};
+use tachometer_support::late::WINDOW_INTERVALS;
 
 /// A measure by which peers are compared.
 struct Measure {
@@ -82,7 +83,7 @@ pub fn rank(
     let mut ranks = Vec::new();
     for measure in &MEASURES {
         // The queries are constants, and a test checks that they parse.
-        let window = format!("[{}s]", (4 * interval.as_secs()).max(60));
+        let window = format!("[{}s]", (u64::from(WINDOW_INTERVALS) * interval.as_secs()).max(60));
         let result = Query::parse(&measure.query.replace("[1m]", &window))?
             .instant(source, now_ms, settings)?;
         let Answer::Vector(samples) = result else { continue };

@@ -7,6 +7,7 @@ use tachometer::backend::BackendError;
 use tachometer::query::{Answer, Labels, Matcher, Series};
 use tachometer_query::syntax::Node;
 use tachometer_query::{SampleRange, Times};
+use tachometer_support::late;
 
 use super::series::{Raw, restore};
 use super::{Client, in_parallel};
@@ -20,7 +21,7 @@ const MAX_DEPTH_MS: i64 = 120 * MINUTE_MS;
 /// How much is fetched again, because samples reach a server late.
 const OVERLAP_MS: i64 = MINUTE_MS;
 /// How old the sample can be that a server returns as current.
-const LOOKBACK_MS: i64 = 5 * MINUTE_MS;
+const LOOKBACK_MS: i64 = late::LOOKBACK.as_millis() as i64;
 /// The most that one request fetches, in series times minutes. A response takes many times the memory of
 /// its samples, and must arrive within the timeout.
 const SLICE_SERIES_MINUTES: i64 = 30_000;
@@ -28,7 +29,7 @@ const SLICE_SERIES_MINUTES: i64 = 30_000;
 /// The metrics that say who has been there. Before [`DEPTH_MS`], they have one sample per step.
 const IDENTITIES: [&str; 3] =
     ["raft_node_info", "raft:node_known:timestamp_seconds", "etcd_server_id"];
-const IDENTITY_DEPTH_MS: i64 = 25 * 60 * MINUTE_MS;
+const IDENTITY_DEPTH_MS: i64 = (late::MEMORY_HOURS + late::RESTART_HOURS) as i64 * 60 * MINUTE_MS;
 const IDENTITY_STEP_MS: i64 = 5 * MINUTE_MS;
 
 /// Of a BFT chain, these are the metrics that page. The others can have a series for each validator.

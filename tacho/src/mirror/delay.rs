@@ -10,12 +10,10 @@ use std::sync::Arc;
 use tachometer::query::{Labels, Query, Series};
 use tachometer_query::syntax::{Inspect as _, Node};
 use tachometer_query::{Content, Distribution};
+use tachometer_support::late::INGESTION_TIME;
 
 use super::copy::SampleCopy;
-use crate::mapping;
-
-/// A sample is on time if it is at most this much older than one scrape interval.
-const TOLERANCE_MS: i64 = 2_000;
+use crate::{mapping, time};
 
 /// The metrics whose values are compared with the times of samples, and must move with those.
 const TIMESTAMPS: [&str; 2] =
@@ -81,7 +79,7 @@ impl Delays {
             let newest = next.newest.entry(cluster.clone()).or_insert(before);
             if time_ms > newest.time_ms {
                 let age_ms = copy.end_ms - time_ms;
-                let is_late = age_ms > raw.interval_ms() + TOLERANCE_MS;
+                let is_late = age_ms > raw.interval_ms() + time::to_ms(INGESTION_TIME);
                 // Whole seconds keep the samples in their places among the steps of a subquery.
                 let delay_ms = if is_late { age_ms - age_ms % 1_000 } else { 0 };
                 *newest = Newest { time_ms, delay_ms };

@@ -7,19 +7,18 @@ use tachometer::History;
 use tachometer::query::Source as _;
 use tachometer::rules::RuleFile;
 use tachometer::serve::rate_window;
+use tachometer_support::late::MAX_END_LAG;
 
 use super::{HistoryEnd, format_time, rule_file};
 use crate::time::to_ms;
 
-/// How far the end of a history may trail the latest end of any history. A history has ended early
-/// only if it trails by more than this, and also by more than two of its own snapshot intervals.
-const MAX_END_LAG: Duration = Duration::from_secs(5);
 /// The number of metrics from which a history's snapshot interval is estimated.
 const INTERVAL_ESTIMATE_METRICS: usize = 8;
 /// The time range, at the end of a history, from which its snapshot interval is estimated.
 const INTERVAL_ESTIMATE_SPAN: Duration = Duration::from_secs(300);
 
-/// Returns whether `history`, which ends at `end`, lacks snapshots that were due by `latest_end`.
+/// Returns whether `history`, which ends at `end`, lacks snapshots that were due by `latest_end`: it
+/// trails by more than [`MAX_END_LAG`], and by more than two of its own snapshot intervals.
 pub(super) fn is_early(
     history: &History,
     end: Duration,

@@ -5,7 +5,8 @@
 
 use tachometer_catalogue::labels::GROUP_LABELS;
 use tachometer_catalogue::raft::NodeState;
-use tachometer_diagnosis::{KNOWN_NODES, MEMORY_HOURS, Roles};
+use tachometer_diagnosis::{KNOWN_NODES, Roles};
+use tachometer_support::late::{MEMORY_HOURS, MEMORY_SECONDS, RESTART_HOURS};
 
 /// Is 1 for each of those that had a vote in the last membership that it has reported.
 const VOTER: &str = "raft:node_known:voter";
@@ -44,12 +45,13 @@ pub(super) fn rules(scraper: Scraper) -> String {
         NodeState::Learner.value()
     );
     // The range bridges a restart of the scraper.
-    let range = if scraper == Scraper::Fleet { "10m" } else { "1h" };
+    let range =
+        if scraper == Scraper::Fleet { "10m".to_owned() } else { format!("{RESTART_HOURS}h") };
     let earlier = format!("last_over_time({KNOWN_NODES}[{range}])");
     let (is_kept, sign_of_life) = match scraper {
         Scraper::Prometheus => {
-            let seconds = MEMORY_HOURS * 3_600;
-            let is_kept = format!("({earlier} > time() - {seconds} or {earlier} and {target} up)");
+            let is_kept =
+                format!("({earlier} > time() - {MEMORY_SECONDS} or {earlier} and {target} up)");
             (is_kept, format!("on ({node}) raft_commit_index"))
         }
         Scraper::Fleet => {

@@ -4,17 +4,12 @@ use super::evaluate::duration_to_ms;
 use super::file::{Rule, RuleFile};
 use std::time::Duration;
 use tachometer_query::syntax::{Inspect, Node, Op};
+use tachometer_support::late::{LATE_INTERVALS, WINDOW_INTERVALS};
 
 /// The sampling interval that rules are assumed to be written for.
 const ASSUMED_INTERVAL: Duration = Duration::from_secs(1);
 /// Longer intervals are clamped to this value, so that adapted durations stay valid.
 const LONGEST_INTERVAL: Duration = Duration::from_secs(86_400);
-/// The minimum length of a range in sampling intervals. Such a range still has two samples if a
-/// sample is late or missing.
-const MIN_RANGE_INTERVALS: i64 = 4;
-/// The minimum `N` in an age test such as `time() - x > N`, in sampling intervals. A single missing
-/// sample then does not fire the alert.
-const MIN_AGE_INTERVALS: i64 = 3;
 
 impl RuleFile {
     /// Adapts the rules to series that have one sample per `interval`, such as a scrape or push
@@ -52,7 +47,7 @@ impl RuleFile {
 
 /// Applies the changes listed at [`RuleFile::sampled_every`] to one rule.
 fn adapt(rule: &mut Rule, interval_ms: i64) {
-    let min_range_ms = MIN_RANGE_INTERVALS * interval_ms;
+    let min_range_ms = i64::from(WINDOW_INTERVALS) * interval_ms;
     let mut root = rule.query.root().clone();
     // `short_ranges` collects the original lengths of the ranges that are extended.
     let mut short_ranges = Vec::new();
@@ -68,7 +63,7 @@ fn adapt(rule: &mut Rule, interval_ms: i64) {
             if matches!(binary.op, Op::Greater | Op::GreaterEqual) && is_age(&binary.lhs) =>
         {
             if let Node::Number(seconds) = &mut binary.rhs {
-                *seconds = seconds.max((MIN_AGE_INTERVALS * interval_ms) as f64 / 1_000.0);
+                *seconds = seconds.max((i64::from(LATE_INTERVALS) * interval_ms) as f64 / 1_000.0);
             }
         }
         Node::Call(name, ..) => measures_age |= name == "time" || name == "timestamp",

@@ -6,6 +6,7 @@ use crate::{increase_5m_query, quantile_query};
 use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
 use tachometer_engine::{Combine, Counter, EnumFamily, Family, Gauge, Histogram, Unit, bundle};
+use tachometer_support::late::STALE_AGE;
 
 // After `=>`, methods of `declare::Series` set up each metric's dashboard panel and alerts. `plots`
 // takes a PromQL query and a legend, which may be empty.
@@ -55,7 +56,7 @@ bundle! {
             => asks("Is the chain growing on this replica?"), titled("Committed height"), combined(Combine::Max),
                // The height stands in for all HotStuff metrics: if its last sample is stale, the
                // other rules are evaluating stale data too.
-               alert(Alert::when_beyond("HotStuffDataStale", "time() - timestamp(hotstuff_committed_height)", Bound::Above(10.0))
+               alert(Alert::when_beyond("HotStuffDataStale", "time() - timestamp(hotstuff_committed_height)", Bound::Above(STALE_AGE.as_secs_f64()))
                    .severity(Severity::Critical)
                    .component("metrics")
                    .summary("HotStuff metrics are stale")

@@ -10,6 +10,7 @@
 
 use crate::served::node_labels;
 use tachometer_engine::declare::{Bundle, Series};
+use tachometer_support::late::{MEMORY_SECONDS, RESTART_HOURS};
 
 /// For each node, its groups that no visible leader serves.
 const UNSERVED: &str = "raft:groups_unserved:count";
@@ -32,11 +33,6 @@ const SEEN: &str = "raft:groups_member_seen:timestamp_seconds";
 const FEWEST_VOTERS: &str = "raft:groups_fewest_voters:last";
 /// For each member that is gone, the peers in its last sample that have not been seen since.
 const GONE: &str = "raft:groups_peers_gone:count";
-
-/// For how long a node is missed, because its groups may have been given up together with it.
-const MEMORY_SECONDS: u32 = 24 * 3_600;
-/// The rules remember the nodes across a restart of this length.
-const LONGEST_RESTART: &str = "1h";
 
 /// Stands among the bundles `beside` which another is declared, so that a prefix also renames these rules.
 pub(super) struct CountRules;
@@ -78,12 +74,12 @@ impl RecordsCounts for Series {
         let listed = format!(
             "group without ({nodes}) ({} * ignoring (member, peer) group_left (member) \
              topk without (member) (1, raft_groups_expected > 0)) * time() \
-             or last_over_time({LISTED}[{LONGEST_RESTART}]) > time() - {MEMORY_SECONDS}",
+             or last_over_time({LISTED}[{RESTART_HOURS}h]) > time() - {MEMORY_SECONDS}",
             as_peer(&in_last_sample("raft_groups_served"))
         );
         let fewest_voters = format!(
             "max without ({nodes}) (0 * raft_groups_expected + ignoring (member) group_left () ({}) > 0 \
-             or 0 * raft_groups_expected) or last_over_time({FEWEST_VOTERS}[{LONGEST_RESTART}]) and {SEEN}",
+             or 0 * raft_groups_expected) or last_over_time({FEWEST_VOTERS}[{RESTART_HOURS}h]) and {SEEN}",
             in_last_sample("raft_groups_fewest_voters")
         );
         let gone = format!(

@@ -71,6 +71,7 @@ use std::time::Duration;
 use tachometer_engine::Combine::{Max, Min, Omit, Sum};
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
 use tachometer_engine::{Buckets, Counter, EnumFamily, Family, Gauge, Histogram, Unit, bundle};
+use tachometer_support::late::STALE_AGE;
 
 // After `=>`, methods of `declare::Series` set up each metric's dashboard panel and alerts:
 //
@@ -107,7 +108,7 @@ bundle! {
             => asks("What is each node's commit index?"), titled("Commit index"), combined(Sum),
                // The commit index stands in for the whole bundle: if its last sample is stale, the
                // other rules are evaluating stale data too.
-               alert(Alert::when_beyond("RaftDataStale", "time() - timestamp(raft_commit_index)", Bound::Above(10.0))
+               alert(Alert::when_beyond("RaftDataStale", "time() - timestamp(raft_commit_index)", Bound::Above(STALE_AGE.as_secs_f64()))
                    .component("metrics")
                    .summary("Raft metrics are stale")
                    .description("The last sample is {{ $value | humanizeDuration }} old; other alerts cannot be trusted.")

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use tachometer_catalogue::hotstuff2::Conduct;
 use tachometer_catalogue::thresholds::{Latencies, PEER_RATIO};
 use tachometer_query::Labels;
+use tachometer_support::late;
 use tachometer_support::sorted_map::SortedMap;
 
 /// The conditions in which a replica may not respond, whatever its link to this leader does.
@@ -25,8 +26,6 @@ pub(crate) const SILENCE: f64 = 3.0;
 pub(crate) const LONG_ABSENCE: f64 = 10.0;
 /// The seconds after which a stuck node shows it in its own series.
 pub(crate) const TIME_TO_SHOW: f64 = 2.0;
-/// The seconds after which a history repeats the samples of a scrape with a later time.
-const REPEATED_AFTER: f64 = 240.0;
 /// The share of a slow write that one operation must take to account for it.
 const STALL_SHARE: f64 = 0.5;
 
@@ -475,7 +474,9 @@ impl Evidence {
                 replica.sample_age + process.age
             }
             // A fleet's history has them at the time of the scrape, until it repeats them.
-            Some(process) if process.age >= REPEATED_AFTER => replica.sample_age.max(process.age),
+            Some(process) if process.age >= late::RECENT.as_secs_f64() => {
+                replica.sample_age.max(process.age)
+            }
             _ => replica.sample_age,
         }
     }

@@ -5,14 +5,11 @@ use crate::Run;
 use tachometer_catalogue::continuity;
 use tachometer_catalogue::labels::GROUP_LABELS;
 use tachometer_query::{Labels, QueryError};
+use tachometer_support::late::MEMORY_HOURS;
 
 /// Has a series for each replica that should be there, with the time at which it was last seen. A last
 /// value of 0 means that it was removed.
 pub const KNOWN_NODES: &str = "raft:node_known:timestamp_seconds";
-
-/// How long a node is remembered after it has left service discovery, because it may have been
-/// removed on purpose. A node is remembered for as long as it is a target.
-pub const MEMORY_HOURS: u64 = 24;
 
 /// Returns the last identities of the replicas on the targets that have none now, unless they were removed.
 /// This needs none of the rules.

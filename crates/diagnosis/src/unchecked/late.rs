@@ -3,25 +3,18 @@
 
 use crate::interval::{Interval, SHORTEST_INTERVAL};
 use crate::{Run, Samples};
-use tachometer_catalogue::pushgateway::{self, MAX_PUSH_AGE, NODE};
+use tachometer_catalogue::pushgateway::{self, NODE};
 use tachometer_query::QueryError;
-
-/// After so many scrape intervals without a sample, the shortest window has no rate.
-const LATE_INTERVALS: f64 = 3.0;
-
-/// Returns the age from which a sample is late at this scrape `interval`. Both are in seconds.
-fn age_limit(interval: f64) -> f64 {
-    LATE_INTERVALS * interval
-}
+use tachometer_support::late::{late_seconds, max_relayed_seconds};
 
 /// Returns the age in seconds of the newest sample of each replica that is late at some interval.
 pub(crate) fn ages(run: Run<'_>) -> Result<Samples, QueryError> {
-    run(&format!("time() - timestamp(raft_commit_index) >= {}", age_limit(SHORTEST_INTERVAL)))
+    run(&format!("time() - timestamp(raft_commit_index) >= {}", late_seconds(SHORTEST_INTERVAL)))
 }
 
 /// Says so if some of the [`ages`] are late at this `interval`.
 pub(crate) fn sentence(ages: &Samples, interval: Interval) -> Option<String> {
-    let limit = age_limit(interval.seconds);
+    let limit = late_seconds(interval.seconds);
     let count = ages.iter().filter(|(_, age)| *age >= limit).count();
     if count == 0 || interval.seconds == 0.0 {
         return None;
@@ -40,8 +33,8 @@ pub(crate) fn of_old_values(
     interval: Interval,
     run: Run<'_>,
 ) -> Result<Vec<String>, QueryError> {
-    let canary_limit = age_limit(interval.seconds.max(SHORTEST_INTERVAL));
-    let push_limit = MAX_PUSH_AGE.as_secs_f64().max(age_limit(interval.seconds));
+    let canary_limit = late_seconds(interval.seconds.max(SHORTEST_INTERVAL));
+    let push_limit = max_relayed_seconds(interval.seconds);
     let age = r#"time() - timestamp(canary_requests_total{canary!=""})"#;
     let dead = format!("time() - push_time_seconds > {push_limit}");
     // Most servers have neither, and so get only this request.

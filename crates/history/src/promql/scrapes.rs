@@ -14,11 +14,11 @@ use std::sync::Arc;
 use tachometer_engine::external::{SCRAPE_TIME, SCRAPE_TIME_SOURCE};
 use tachometer_query::current::charge;
 use tachometer_query::{METRIC_NAME, MatchOp, Matcher, QueryError};
-use tachometer_support::sort;
+use tachometer_support::{late, sort};
 
 /// A sample is repeated at this interval until the next scrape, so that it stays within the default
 /// lookback of five minutes.
-const REPEAT_MS: i64 = 4 * 60_000;
+const REPEAT_MS: i64 = late::RECENT.as_millis() as i64;
 /// The longest expected delay before a scrape is stored. To find all scrapes in its range, a query
 /// reads past its end by this delay plus one step of the coarsest tier.
 const MAX_DELAY_MS: i64 = 5 * 60_000;

@@ -17,7 +17,7 @@ pub const MIN_SOURCE_TIME: Duration = Duration::from_millis(1);
 pub const MAX_SOURCE_TIME: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 /// The default number of intervals without a completed poll after which a source's series expire. A
 /// failed poll ends the series immediately, unless the source's settings include `stale_after`.
-pub const SOURCE_STALE_INTERVALS: u32 = 3;
+pub const SOURCE_STALE_INTERVALS: u32 = crate::late::LATE_INTERVALS;
 /// Has no effect: a source that fails is polled again at its usual interval.
 pub const SOURCE_RETRY_LONGEST: Duration = Duration::from_secs(60);
 /// The default maximum number of bytes that a poll reads, after decompression.
