@@ -3,10 +3,10 @@
 //! Its queries are written for intervals of up to [`WRITTEN_FOR`]. For a longer one, their ranges and
 //! offsets are stretched, so that they hold as many samples as they would at that interval.
 
-use crate::Run;
 use crate::roster::Roster;
+use tachometer_query::bound::Reading;
 use tachometer_query::syntax::{Inspect, Node};
-use tachometer_query::{Query, QueryError};
+use tachometer_query::{Answer, Query, QueryError, interval};
 
 /// Shorter intervals are measured as this one, in seconds.
 pub const SHORTEST_INTERVAL: f64 = 5.0;
@@ -34,7 +34,7 @@ pub(crate) struct Interval {
 
 impl Interval {
     /// Returns the interval of the slowest node, unless none has had two scrapes in a row lately.
-    pub fn measure(roster: &Roster, run: Run<'_>) -> Result<Option<Interval>, QueryError> {
+    pub fn measure(roster: &Roster, reading: &Reading<'_>) -> Result<Option<Interval>, QueryError> {
         let mut series = "raft_node_info".to_owned();
         if let Some(labels) = roster.identities.get(MAX_MEASURED_REPLICAS) {
             let name = roster.dividing_label.as_ref().map_or("instance", |(name, _)| name);
@@ -42,8 +42,16 @@ impl Interval {
             series += &format!("{{{name}={value}}}");
         }
         let gaps = format!("timestamp({series}) - timestamp({series} offset 5s) > 0");
-        let found = run(&format!("max(quantile_over_time(0.25, ({gaps})[5m:5s]))"))?;
-        Ok(found.first().map(|(_, gap)| Interval { seconds: gap.round() }))
+        // A staleness marker leaves no gap here, so a node that is often down does not seem slow.
+        let query = Interval::default().parse(&format!("({gaps})[5m:5s]"))?;
+        let answer = query.instant(reading.source, reading.now_ms, reading.settings)?;
+        let Answer::Matrix(nodes) = answer else { return Ok(None) };
+        let mut longest_ms = None;
+        for node in nodes {
+            let gaps_ms = node.floats.iter().map(|(_, seconds)| (seconds * 1e3).round() as i64);
+            longest_ms = longest_ms.max(interval::usual_gap_ms(gaps_ms.collect()));
+        }
+        Ok(longest_ms.map(|ms| Interval { seconds: interval::round(ms).as_secs_f64().round() }))
     }
 
     /// Returns the factor by which windows are stretched.

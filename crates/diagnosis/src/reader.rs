@@ -169,8 +169,7 @@ impl Reader {
     pub fn interval(&mut self, reading: &Reading<'_>) -> Result<Interval, QueryError> {
         let now_ms = reading.now_ms;
         if self.interval_ms.is_none_or(|ms| now_ms.abs_diff(ms) >= RECHECK_MS)
-            && let Some(interval) =
-                Interval::measure(&self.roster, &mut |text| run_once(reading, text))?
+            && let Some(interval) = Interval::measure(&self.roster, reading)?
         {
             self.interval_ms = Some(now_ms);
             self.of_all.set_interval(interval);

@@ -12,6 +12,7 @@
 //! - [`parse_export_selector`] is for the filters of listeners and push targets.
 //! - [`calendar`], [`duration`], [`literal`] and [`number`] parse and format values as Prometheus
 //!   does.
+//! - [`interval`] estimates how often a series is scraped.
 //! - [`spelling`] suggests corrections for unknown names.
 
 #![warn(missing_docs)]
@@ -35,6 +36,7 @@ mod export_selector;
 mod format;
 pub mod forward;
 mod functions;
+pub mod interval;
 mod label_index;
 mod label_map;
 mod labels;

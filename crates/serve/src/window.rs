@@ -5,7 +5,7 @@
 use std::collections::HashSet;
 use std::time::Duration;
 use tachometer_query::syntax::Inspect;
-use tachometer_query::{Content, METRIC_NAME, MatchOp, Matcher, Query, Series, Source};
+use tachometer_query::{Content, METRIC_NAME, MatchOp, Matcher, Query, Series, Source, interval};
 use tachometer_support::late::WINDOW_INTERVALS;
 
 /// The kind of chart that a window is for.
@@ -153,28 +153,19 @@ pub(crate) fn max_spacing(
 /// Returns the typical spacing of a series' samples, or `None` if there are fewer than two.
 fn series_spacing(series: &dyn Series, from_ms: i64, to_ms: i64) -> Option<Duration> {
     if series.content() == Content::Histograms {
+        // The mean must do, because reading the time of each histogram would decode them all.
         let increase = series.increase(from_ms, to_ms)?;
         let span_ms = increase.last_ms - increase.first_ms;
-        return round_spacing(span_ms.checked_div(increase.samples as i64 - 1)?);
+        return span_ms.checked_div(increase.samples as i64 - 1).map(interval::round);
     }
     let mut floats = Vec::new();
     series.floats(from_ms, to_ms, &mut floats);
     typical_spacing(&floats)
 }
 
-/// Returns the rounded median time between samples.
+/// Returns the rounded interval of `samples`.
 pub(crate) fn typical_spacing(samples: &[(i64, f64)]) -> Option<Duration> {
-    let mut gaps: Vec<i64> = samples.windows(2).map(|pair| pair[1].0 - pair[0].0).collect();
-    gaps.sort_unstable();
-    round_spacing(*gaps.get(gaps.len() / 2)?)
-}
-
-/// Rounds a measured gap to the interval that was probably configured: to whole seconds, or to
-/// tenths of a second if the gap is below one second.
-fn round_spacing(gap_ms: i64) -> Option<Duration> {
-    let unit_ms = if gap_ms < 1_000 { 100 } else { 1_000 };
-    let ms = ((gap_ms + unit_ms / 2) / unit_ms * unit_ms).max(unit_ms);
-    u64::try_from(ms).ok().map(Duration::from_millis)
+    interval::estimate_ms(samples.iter().map(|(time_ms, _)| *time_ms)).map(interval::round)
 }
 
 #[cfg(test)]

@@ -6,12 +6,17 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use tachometer::query::{Labels, Series};
-use tachometer_query::{Content, Distribution, METRIC_NAME, STALE, SampleRange, is_stale};
+use tachometer_query::{
+    Content, Distribution, METRIC_NAME, STALE, SampleRange, interval, is_stale,
+};
 
 /// The labels that only ever tell the servers of an HA pair apart.
 const SERVER_LABELS: [&str; 3] = ["prometheus_replica", "__replica__", "vmagent_replica"];
 /// This label does so if a target is scraped with several of its values. It can also name a node.
 const REPLICA: &str = "replica";
+/// The samples from which an interval is estimated. These outvote an irregular one, and older ones may have
+/// been thinned out.
+const MEASURED_SAMPLES: usize = 6;
 
 /// The samples of one series.
 #[derive(Clone, Default)]
@@ -69,9 +74,11 @@ impl Raw {
         times
     }
 
-    /// Returns the time between the last samples, or 1 ms if there is only one.
+    /// Returns the interval of the last samples, or 1 ms if there is only one.
     pub(super) fn interval_ms(&self) -> i64 {
-        self.times().windows(2).rev().take(3).map(|pair| pair[1] - pair[0]).min().unwrap_or(1)
+        let times = self.times();
+        let last = &times[times.len().saturating_sub(MEASURED_SAMPLES)..];
+        interval::estimate_ms(last.iter().copied()).unwrap_or(1)
     }
 
     /// Adds the staleness markers. `up` is that of its target.

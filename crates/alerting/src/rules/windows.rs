@@ -25,7 +25,9 @@ use super::rule_state::RuleState;
 use bias::{Branch, Window};
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashSet};
-use tachometer_query::{Answer, Content, Labels, Matcher, Series, Settings, Source, is_stale};
+use tachometer_query::{
+    Answer, Content, Labels, Matcher, Series, Settings, Source, interval, is_stale,
+};
 use tachometer_support::limits::RULE_OUTAGE_TOLERANCE;
 use tachometer_support::sort;
 
@@ -288,9 +290,7 @@ fn missing_ms(series: &dyn Series, start_ms: i64, resumed_ms: i64, end_ms: i64) 
         return first_ms.saturating_sub(start_ms);
     }
 
-    let mut steps = Vec::from_iter(times.windows(2).map(|pair| pair[1].saturating_sub(pair[0])));
-    let middle = (steps.len() - 1) / 2;
-    let usual_ms = *steps.select_nth_unstable(middle).1;
+    let usual_ms = interval::estimate_ms(times.iter().copied()).unwrap_or(0);
     let times = [&[start_ms][..], &times, &[end_ms]].concat();
     let early = times.windows(2).take_while(|pair| pair[0] < resumed_ms);
     let excess = early.map(|pair| pair[1].saturating_sub(pair[0]).saturating_sub(usual_ms));

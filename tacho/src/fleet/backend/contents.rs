@@ -8,6 +8,7 @@ use tachometer::query::{
     Answer, Labels, METRIC_NAME, MatchOp, Matcher, Query, QueryError, Settings, Source,
 };
 use tachometer_diagnosis::MISSING_SERIES;
+use tachometer_query::interval;
 
 use crate::time::to_ms;
 
@@ -78,7 +79,7 @@ impl Contents {
     }
 }
 
-/// Returns the median time between the recent samples of a series, rounded to seconds.
+/// Returns the rounded interval of the recent samples of a series.
 fn interval_of(
     source: &dyn Source,
     labels: &Labels,
@@ -92,9 +93,7 @@ fn interval_of(
         series.floats(from_ms, now_ms, &mut samples);
     }
     samples.retain(|(_, value)| !tachometer_query::is_stale(*value));
-    let mut gaps: Vec<_> = samples.windows(2).map(|pair| pair[1].0.abs_diff(pair[0].0)).collect();
-    gaps.sort_unstable();
-    Ok(gaps.get(gaps.len() / 2).map(|ms| Duration::from_secs((ms + 500) / 1_000)))
+    Ok(interval::estimate_ms(samples.iter().map(|(time_ms, _)| *time_ms)).map(interval::round))
 }
 
 #[cfg(test)]
