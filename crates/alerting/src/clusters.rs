@@ -112,6 +112,11 @@ impl Diagnoser for Clusters {
     fn set_lacks_series(&mut self, lacks_series: bool) {
         self.verdict.set_lacks_series(lacks_series);
     }
+
+    #[cfg(feature = "history")]
+    fn shortage_alert(&self) -> crate::rules::recipes::Recipe {
+        (&tachometer_catalogue::unbundled::monitoring::history_too_small()).into()
+    }
 }
 
 /// Whether a Raft group has the metric `name` once it is promoted.

@@ -3,7 +3,7 @@
 //!
 //! `tachometer::facade::canary` and the `[canary.NAME]` sections of a configuration record these metrics.
 
-use crate::meaning::{Meaning, Topic};
+use crate::meaning::{Meaning, Role, Topic};
 use crate::served::{Hanging, Judges as _, Late, RequestSeries, Service, description};
 use tachometer_engine::{Counter, Family, Histogram, Unit, bundle};
 
@@ -41,5 +41,7 @@ pub(crate) fn service() -> Service {
     }
 }
 
-pub(crate) const MEANINGS: &[Meaning] =
-    &[("CanaryUnserved", Topic::Canary, None), ("CanaryDegraded", Topic::Canary, None)];
+pub(crate) const MEANINGS: &[Meaning] = &[
+    Meaning::new("CanaryDegraded", Role::Cluster).about(Topic::Canary),
+    Meaning::new("CanaryUnserved", Role::Cluster).about(Topic::Canary),
+];

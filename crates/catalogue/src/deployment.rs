@@ -14,6 +14,7 @@
 //! # Ok::<(), tachometer::Error>(())
 //! ```
 
+use crate::meaning::{Meaning, Role};
 use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
 use tachometer_engine::{Counter, Family, Gauge, Histogram, Unit, bundle};
@@ -90,3 +91,8 @@ impl DeploymentMetrics {
         }
     }
 }
+
+pub(crate) const MEANINGS: &[Meaning] = &[
+    Meaning::new("DeploymentDown", Role::Separate),
+    Meaning::new("DeploymentErrors", Role::Separate),
+];

@@ -62,6 +62,7 @@ pub use routes::RouteMetrics;
 pub use routes::stated_latency;
 
 use super::{increase_5m_query, quantile_query};
+use crate::meaning::{Meaning, Role};
 use crate::served::Judges as _;
 use routes::INGESTS;
 use std::time::Duration;
@@ -464,3 +465,18 @@ impl ControlPlaneMetrics {
         }
     }
 }
+
+pub(crate) const MEANINGS: &[Meaning] = &[
+    Meaning::new("ControlPlaneClientsDegraded", Role::Separate),
+    Meaning::new("ControlPlaneClientsUnserved", Role::Separate),
+    Meaning::new("CoreNodeUnhealthy", Role::Separate),
+    Meaning::new("EventStoreClientsDegraded", Role::Separate),
+    Meaning::new("HighErrorRate", Role::Separate),
+    Meaning::new("HighIngestionLatency", Role::Separate),
+    Meaning::new("HttpErrors", Role::Separate),
+    Meaning::new("ProjectionBehind", Role::Separate),
+    Meaning::new("ProjectionErrors", Role::Separate),
+    Meaning::new("ReplaysFailed", Role::Separate),
+    Meaning::new("StorageNearCapacity", Role::Separate),
+    Meaning::new("WebsocketErrors", Role::Separate),
+];

@@ -13,7 +13,7 @@
 //! # Ok::<(), tachometer::Error>(())
 //! ```
 
-use crate::meaning::{Meaning, Topic};
+use crate::meaning::{Meaning, Pattern, Role, Topic};
 use crate::thresholds::PEER_RATIO;
 use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
@@ -29,6 +29,9 @@ labels! {
         Refused = "refused",
     }
 }
+
+/// The name of the warning that a target cannot be scraped.
+pub(crate) const TARGET_DOWN: &str = "FleetTargetDown";
 
 /// The display names of the values of `fleet_target_up`.
 const UP_STATES: &[(f64, &str)] = &[(0.0, "down"), (1.0, "up")];
@@ -67,7 +70,7 @@ bundle! {
                plots("fleet_target_up", "{{instance}}"),
                // A single failed scrape, as in a restart, is not an alert.
                alert(Alert::when(
-                       "FleetTargetDown",
+                       TARGET_DOWN,
                        "fleet_target_up < 1 unless fleet_target_failed_scrapes == 1 unless fleet_target_unjudged == 1",
                    )
                    .hold(Duration::from_secs(3))
@@ -142,4 +145,13 @@ bundle! {
     }
 }
 
-pub(crate) const MEANINGS: &[Meaning] = &[("FleetTarget*", Topic::Target, None)];
+pub(crate) const MEANINGS: &[Meaning] = &[
+    Meaning::new("FleetOutage", Role::Cluster),
+    Meaning::new("FleetOverloaded", Role::Separate),
+    Meaning::new("FleetPeerSlow", Role::Separate),
+    Meaning::new(TARGET_DOWN, Role::Cluster).about(Topic::Target),
+    Meaning::new("FleetTargetProblem", Role::Cluster).about(Topic::Target),
+    Meaning::new("FleetTargetStale", Role::Cluster).about(Topic::Target),
+];
+
+pub(crate) const PATTERNS: &[Pattern] = &[("FleetTarget*", Topic::Target, None)];

@@ -4,6 +4,7 @@
 //! The layer's other metrics, such as `http_requests_total`, are not in the bundle. Many programs export
 //! those names with other labels and types, and a fleet must neither drop nor judge their series.
 
+use crate::meaning::{Meaning, Role};
 use crate::served::{Cancelled, Hanging, Judges as _, Late, RequestSeries, Service, description};
 use tachometer_engine::limits::DEFAULT_FAMILY_LIMIT;
 use tachometer_engine::{Counter, Family, UpDownCounter, bundle};
@@ -51,3 +52,8 @@ fn service() -> Service {
         action: "Check the log for the errors of this route, and whatever its handler waits for.",
     }
 }
+
+pub(crate) const MEANINGS: &[Meaning] = &[
+    Meaning::new("HttpClientsDegraded", Role::Separate),
+    Meaning::new("HttpClientsUnserved", Role::Separate),
+];

@@ -33,6 +33,8 @@ pub mod served;
 pub mod system;
 #[doc(hidden)]
 pub mod thresholds;
+#[doc(hidden)]
+pub mod unbundled;
 
 use tachometer_engine::declare::Bundle;
 

@@ -1,10 +1,37 @@
-//! What the alerts of the bundles mean, for the diagnosis and for the setting of the expected latency.
-//! Each bundle declares that beside its alerts. This module is only for the other tachometer crates.
+//! What the built-in alerts mean to the notifier, Alertmanager, the diagnosis and the setting of the expected
+//! latency. This module is only for the other tachometer crates.
+//!
+//! Programs can construct a `declare::Alert`, so it cannot gain a field. Each bundle therefore has a table of
+//! meanings beside its alerts. The functions that search the tables are not `#[inline]`, so that a program has
+//! one copy of those.
 
 use crate::thresholds::Latencies;
+use crate::{
+    canary, deployment, event_store, fleet, hotstuff2, http, mixnet, node, process, raft, system,
+    unbundled,
+};
 
-/// The alerts which say that a group commits nothing.
-pub const OUTAGES: [&str; 3] = ["RaftClusterDown", "RaftNoQuorum", "HotStuffChainHalted"];
+/// A regular expression for the alerts whose role is not [`Role::Separate`]. It also matches the operator's
+/// own alerts whose names begin like those.
+pub const CLUSTER_ALERTS: &str =
+    "(Raft|HotStuff|Canary|FleetTarget|Process).*|FleetOutage|Service(Unheard|DataStale|Gone)";
+
+/// How an alert relates to the others that one fault causes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Role {
+    /// A page which says that a group commits nothing.
+    Outage,
+    /// A page which says that data is lost or may have diverged. It must not wait behind another page.
+    Damage,
+    /// A page that follows from an outage.
+    Consequence,
+    /// A warning that accompanies many pages, and points to no cause.
+    Symptom,
+    /// Any other alert that a fault of a cluster may cause.
+    Cluster,
+    /// An alert about something else than a cluster.
+    Separate,
+}
 
 /// What an alert reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,6 +58,8 @@ pub enum Topic {
     LeaderChanges,
     /// A group has several leaders.
     SeveralLeaders,
+    /// A replica is cut off from its quorum.
+    Isolation,
     /// Another problem of a replica, which its labels describe.
     Replica,
     /// A chain or a group has violated safety.
@@ -59,32 +88,113 @@ impl Topic {
 /// Selects the limit of an alert.
 pub type Limit = fn(Latencies) -> f64;
 
-/// The name of an alert, its topic, and its limit if that follows from the expected latency. A name that
-/// ends with `*` stands for all others with that beginning, including the operator's own.
-pub(crate) type Meaning = (&'static str, Topic, Option<Limit>);
+/// What a built-in alert means.
+#[derive(Clone, Copy, Debug)]
+pub struct Meaning {
+    /// The alert's name.
+    pub name: &'static str,
+    /// How it relates to other alerts.
+    pub role: Role,
+    /// Its topic, if the diagnosis knows it.
+    topic: Option<Topic>,
+    /// Its limit, if that follows from the expected latency.
+    limit: Option<Limit>,
+}
 
-fn find(alert: &str) -> Option<&'static Meaning> {
-    let all = [
-        crate::raft::MEANINGS,
-        crate::hotstuff2::MEANINGS,
-        crate::fleet::MEANINGS,
-        crate::process::MEANINGS,
-        crate::canary::MEANINGS,
-    ];
-    all.into_iter().flatten().find(|(name, ..)| match name.strip_suffix('*') {
-        Some(beginning) => alert.starts_with(beginning),
-        None => alert == *name,
+impl Meaning {
+    pub(crate) const fn new(name: &'static str, role: Role) -> Meaning {
+        Meaning { name, role, topic: None, limit: None }
+    }
+
+    pub(crate) const fn about(self, topic: Topic) -> Meaning {
+        Meaning { topic: Some(topic), ..self }
+    }
+
+    pub(crate) const fn limited(self, limit: Limit) -> Meaning {
+        Meaning { limit: Some(limit), ..self }
+    }
+}
+
+/// The name, the topic and the limit of rules that are no built-in alerts: recording rules, and the operator's
+/// own alerts. A name that ends with `*` stands for all with that beginning.
+pub(crate) type Pattern = (&'static str, Topic, Option<Limit>);
+
+/// Alertmanager's file lists the alerts in this order. The frequent ones are early, because a search is linear.
+static MEANINGS: &[&[Meaning]] = &[
+    &unbundled::MEANINGS,
+    raft::MEANINGS,
+    hotstuff2::MEANINGS,
+    fleet::MEANINGS,
+    process::MEANINGS,
+    canary::MEANINGS,
+    http::MEANINGS,
+    event_store::MEANINGS,
+    node::MEANINGS,
+    deployment::MEANINGS,
+    mixnet::MEANINGS,
+    system::MEANINGS,
+    &unbundled::configured::MEANINGS,
+];
+
+static PATTERNS: &[&[Pattern]] =
+    &[raft::PATTERNS, hotstuff2::PATTERNS, fleet::PATTERNS, process::PATTERNS];
+
+/// Returns the meanings of all built-in alerts.
+pub fn all() -> impl Iterator<Item = &'static Meaning> {
+    MEANINGS.iter().copied().flatten()
+}
+
+fn built_in(alert: &str) -> Option<&'static Meaning> {
+    all().find(|meaning| meaning.name == alert)
+}
+
+fn pattern(rule: &str) -> Option<&'static Pattern> {
+    PATTERNS.iter().copied().flatten().find(|(name, ..)| match name.strip_suffix('*') {
+        Some(beginning) => rule.starts_with(beginning),
+        None => rule == *name,
     })
+}
+
+/// Returns the role of the alert with this name, if it is built in.
+pub fn role(alert: &str) -> Option<Role> {
+    Some(built_in(alert)?.role)
+}
+
+/// Returns the names of the alerts that have `role`.
+#[inline]
+pub fn names(role: Role) -> Vec<&'static str> {
+    all().filter(|meaning| meaning.role == role).map(|meaning| meaning.name).collect()
 }
 
 /// Returns the topic of the alert with this name.
 pub fn topic(alert: &str) -> Option<Topic> {
-    Some(find(alert)?.1)
+    match built_in(alert) {
+        Some(meaning) => meaning.topic,
+        None => Some(pattern(alert)?.1),
+    }
 }
 
-/// Returns the limit of the alert with this name, if it follows from the expected latency.
-pub fn limit(alert: &str) -> Option<Limit> {
-    find(alert)?.2
+/// Returns the limit of the rule with this name, if it follows from the expected latency.
+pub fn limit(rule: &str) -> Option<Limit> {
+    match built_in(rule) {
+        Some(meaning) => meaning.limit,
+        None => pattern(rule)?.2,
+    }
+}
+
+/// Whether the alert with this name reports that its node is cut off from its quorum. The operator's own
+/// alerts say so by ending like the built-in ones.
+pub fn is_about_isolation(alert: &str) -> bool {
+    match built_in(alert) {
+        Some(meaning) => meaning.topic == Some(Topic::Isolation),
+        None => alert.ends_with("NoLeader") || alert.ends_with("Isolated"),
+    }
+}
+
+/// Whether the alert with this name is a fleet's warning that it cannot scrape a target.
+#[inline]
+pub fn is_target_down(alert: &str) -> bool {
+    alert == fleet::TARGET_DOWN
 }
 
 /// Whether the alert with this name reports that replicas may disagree. No threshold affects such an alert.

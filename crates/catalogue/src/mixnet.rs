@@ -10,6 +10,7 @@
 //! # Ok::<(), tachometer::Error>(())
 //! ```
 
+use crate::meaning::{Meaning, Role};
 use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit};
 use tachometer_engine::{Counter, Gauge, Histogram, Unit, bundle};
@@ -50,3 +51,8 @@ bundle! {
                    .action("Check that it can reach the other nodes."));
     }
 }
+
+pub(crate) const MEANINGS: &[Meaning] = &[
+    Meaning::new("MixnetDisconnected", Role::Separate),
+    Meaning::new("MixnetPacketsDropped", Role::Separate),
+];

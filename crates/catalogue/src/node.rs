@@ -11,6 +11,7 @@
 //! # Ok::<(), tachometer::Error>(())
 //! ```
 
+use crate::meaning::{Meaning, Role};
 use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
 use tachometer_engine::{Combine, Counter, Family, Gauge, LabelEnum, Unit, bundle, labels};
@@ -113,3 +114,10 @@ impl NodeMetrics {
         }
     }
 }
+
+pub(crate) const MEANINGS: &[Meaning] = &[
+    Meaning::new("NodeCpuHigh", Role::Separate),
+    Meaning::new("NodeDiskFull", Role::Separate),
+    Meaning::new("NodeMemoryHigh", Role::Separate),
+    Meaning::new("NodeUsageOutOfRange", Role::Separate),
+];

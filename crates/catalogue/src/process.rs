@@ -4,7 +4,7 @@
 //! `tachometer::facade::process` (feature `process`) reads these metrics from `/proc`. An
 //! application with another data source can register [`ProcessMetrics`] and record them itself.
 
-use crate::meaning::{Meaning, Topic};
+use crate::meaning::{Meaning, Pattern, Role, Topic};
 use crate::thresholds::{PAUSED_SHARE, STARVED_SHARE};
 use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit};
@@ -127,4 +127,10 @@ bundle! {
     }
 }
 
-pub(crate) const MEANINGS: &[Meaning] = &[("Process*", Topic::Process, None)];
+pub(crate) const MEANINGS: &[Meaning] = &[
+    Meaning::new("ProcessFilesNearLimit", Role::Cluster).about(Topic::Process),
+    Meaning::new("ProcessPaused", Role::Cluster).about(Topic::Process),
+    Meaning::new("ProcessThrottled", Role::Cluster).about(Topic::Process),
+];
+
+pub(crate) const PATTERNS: &[Pattern] = &[("Process*", Topic::Process, None)];

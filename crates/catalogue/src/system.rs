@@ -9,6 +9,7 @@
 //! # Ok::<(), tachometer::Error>(())
 //! ```
 
+use crate::meaning::{Meaning, Role};
 use tachometer_engine::declare::{Alert, Severity};
 use tachometer_engine::{Gauge, Unit, bundle};
 
@@ -33,3 +34,5 @@ bundle! {
             => asks("How many deployments are active?"), titled("Active deployments"), headline();
     }
 }
+
+pub(crate) const MEANINGS: &[Meaning] = &[Meaning::new("SystemNodesLost", Role::Separate)];

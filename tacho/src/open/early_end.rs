@@ -7,6 +7,7 @@ use tachometer::History;
 use tachometer::query::Source as _;
 use tachometer::rules::RuleFile;
 use tachometer::serve::rate_window;
+use tachometer_catalogue::unbundled::monitoring::data_ended;
 use tachometer_support::late::MAX_END_LAG;
 
 use super::{HistoryEnd, format_time, rule_file};
@@ -42,13 +43,14 @@ pub(super) fn alert_rules(mut early_ends: Vec<HistoryEnd>) -> anyhow::Result<Opt
     let mut rules = Vec::new();
     for HistoryEnd { name, time: end } in early_ends {
         let first = if rules.is_empty() { "first, " } else { "" };
+        let alert = data_ended(end);
         rules.push(json!({
-            "alert": "DataEnded",
-            "expr": format!("vector(time() - {}) > {}", end.as_secs_f64(), MAX_END_LAG.as_secs()),
-            "labels": { "instance": name, "component": name, "severity": "critical" },
+            "alert": alert.name,
+            "expr": alert.expression(),
+            "labels": { "instance": name, "component": name, "severity": alert.severity.as_str() },
             "annotations": {
-                "summary": format!("The data ends {first}at {}", format_time(end)),
-                "description": "Other processes have data for another {{ $value | humanizeDuration }}.",
+                "summary": format!("{} {first}at {}", alert.summary, format_time(end)),
+                "description": alert.description,
             },
         }));
     }

@@ -162,6 +162,9 @@ fn alertmanager_groups_by_the_labels_of_a_cluster_and_names_only_alerts_that_exi
 
     let (_, log) = generate("rules", out);
     let rules = read_rules(&log);
+    for name in rules.lines().filter_map(|line| line.strip_prefix("  - alert: ")) {
+        assert!(tachometer_catalogue::meaning::role(name).is_some(), "{name} has no role");
+    }
     let words = BTreeSet::from_iter(rules.split(|c: char| !c.is_alphanumeric()));
     for name in config.split(['|', '"']) {
         let rest = name.strip_prefix("Raft").or(name.strip_prefix("HotStuff"));

@@ -4,7 +4,6 @@
 
 mod bundle;
 mod portable;
-mod roster;
 mod thresholds;
 
 use crate::rules::{Group, GroupState, Rule, RuleFile, visit};
@@ -12,6 +11,7 @@ use std::collections::{BTreeMap, HashSet};
 use std::time::Duration;
 use tachometer_catalogue::meaning;
 use tachometer_catalogue::thresholds::{DEFAULT_LATENCY, EXPECTED_LATENCY_SERIES, Latencies};
+use tachometer_catalogue::unbundled::roster;
 use tachometer_diagnosis::latency::{move_limit, without_guard};
 use tachometer_diagnosis::{ROLE_SERIES, Roles};
 use tachometer_engine::declare::Bound;
@@ -19,7 +19,7 @@ use tachometer_query::Query;
 use tachometer_query::syntax::{Inspect, Node, Op};
 
 pub use portable::make_portable;
-pub use roster::Scraper;
+pub use tachometer_catalogue::unbundled::roster::Scraper;
 
 /// A rule file with alerts for a Raft node that records `catalogue::raft`.
 ///
@@ -95,9 +95,8 @@ fn record_setting(files: &mut Vec<RuleFile>, name: &str, rules: Vec<Rule>) {
 
 /// Returns `raft_targets.yml`, which remembers the nodes that `scraper` scrapes every `interval`.
 pub fn roster_rules(scraper: Scraper, interval: Duration) -> RuleFile {
-    let mut file =
-        RuleFile::parse("raft_targets.yml", &roster::rules(scraper)).expect("the rules are valid");
-    file.groups.iter_mut().for_each(|group| group.is_from_bundle = true);
+    let file = RuleFile::of_bundles("raft_targets.yml", [&roster::rules(scraper)]);
+    let file = file.expect("the rules are valid");
     file.sampled_every(interval)
 }
 

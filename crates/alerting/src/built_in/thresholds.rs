@@ -3,13 +3,17 @@
 //! [`AlertConfig::limits`] says which alert of a bundle each threshold belongs to. The threshold's own
 //! alert is that declaration under its own name.
 
-use crate::rules::recipes::{Bound, Recipe, RecipeError, Severity, Span};
+use crate::rules::recipes::{Bound, Recipe, RecipeError, Span};
 use crate::rules::{Rule, RuleFile, visit};
 use crate::thresholds::{AlertConfig, ConsensusKind};
 use std::time::Duration;
 use tachometer_catalogue::hotstuff2::HotStuffMetrics;
 use tachometer_catalogue::meaning::is_about_safety;
 use tachometer_catalogue::node::NodeMetrics;
+use tachometer_catalogue::unbundled::configured::{
+    BLOCK_TIME, BYZANTINE, DISCONNECTS, LATENCY, LOSS, METRICS_STALE, SAFETY, THROUGHPUT_LOW,
+    TIMEOUTS, VIEW_CHANGES, derived,
+};
 use tachometer_diagnosis::latency::{count_at_bounds, guarded_comparison};
 use tachometer_engine::declare::{Alert, Bundle, Condition};
 use tachometer_query::duration;
@@ -20,20 +24,12 @@ const MINUTE: Duration = Duration::from_secs(60);
 /// Turns a rate per second into a count in the window for rare events.
 const FIVE_MINUTES: f64 = 300.0;
 
-// The names of the thresholds' own alerts.
-const BLOCK_TIME: &str = "ConsensusBlockTimeHigh";
-const VIEW_CHANGES: &str = "ConsensusViewChangesFrequent";
-const THROUGHPUT: &str = "ConsensusThroughputLow";
-const DISCONNECTS: &str = "NetworkPeerDisconnects";
-const LOSS: &str = "NetworkMessageLoss";
-const LATENCY: &str = "NetworkLatencyHigh";
+// The names of the thresholds' alerts that are not derived from those of the HotStuff-2 bundles.
+const THROUGHPUT: &str = THROUGHPUT_LOW.meaning.name;
+const STALE: &str = METRICS_STALE.meaning.name;
 const CPU: &str = "NodeCpuHigh";
 const MEMORY: &str = "NodeMemoryHigh";
 const DISK: &str = "NodeDiskFull";
-const BYZANTINE: &str = "ConsensusByzantineBehavior";
-const SAFETY: &str = "ConsensusSafetyViolation";
-const TIMEOUTS: &str = "ConsensusLivenessTimeouts";
-const STALE: &str = "MetricsStale";
 
 /// The page for a halt of a node without a `Validator`, which has to guess the block time.
 const STALLED: &str = "HotStuffCommitsStalled";
@@ -89,22 +85,28 @@ impl AlertConfig {
         let seconds = |span: Option<Span>| span.map(|span| span.0.as_secs_f64());
         let count = |count: Option<u64>| count.map(|count| count as f64);
         let all = [
-            (seconds(self.max_block_time), BLOCK_TIME, Some("HotStuffBlockTimeHigh"), Some(("RaftCommitLatencyHigh", 1.0))),
-            (self.view_change_rate, VIEW_CHANGES, Some("HotStuffViewChangesFrequent"), Some(("RaftLeaderFlapping", FIVE_MINUTES))),
-            (self.min_throughput, THROUGHPUT, None, None),
-            (self.peer_disconnect_rate, DISCONNECTS, Some("HotStuffPeerDisconnects"), None),
-            (self.message_loss_rate, LOSS, Some("HotStuffMessageLoss"), Some(("RaftRpcErrors", 1.0))),
-            (seconds(self.network_latency), LATENCY, Some("HotStuffPeerLatencyHigh"), Some(("RaftFollowerSlow", 1.0))),
+            (seconds(self.max_block_time), BLOCK_TIME, Some(("RaftCommitLatencyHigh", 1.0))),
+            (self.view_change_rate, VIEW_CHANGES, Some(("RaftLeaderFlapping", FIVE_MINUTES))),
+            (self.min_throughput, THROUGHPUT, None),
+            (self.peer_disconnect_rate, DISCONNECTS, None),
+            (self.message_loss_rate, LOSS, Some(("RaftRpcErrors", 1.0))),
+            (seconds(self.network_latency), LATENCY, Some(("RaftFollowerSlow", 1.0))),
             // These replace the alerts of the node bundle, whose names they have.
-            (self.cpu, CPU, None, None),
-            (self.memory, MEMORY, None, None),
-            (self.disk, DISK, None, None),
-            (self.byzantine_rate.map(|rate| (rate * FIVE_MINUTES).min(f64::MAX)), BYZANTINE, Some("HotStuffByzantineBehavior"), None),
-            (count(self.safety_violations), SAFETY, Some("HotStuffSafetyViolation"), None),
-            (count(self.liveness_timeouts), TIMEOUTS, Some("HotStuffLivenessTimeouts"), None),
-            (seconds(self.stale_data), STALE, Some("HotStuffDataStale"), Some(("RaftDataStale", 1.0))),
+            (self.cpu, CPU, None),
+            (self.memory, MEMORY, None),
+            (self.disk, DISK, None),
+            (self.byzantine_rate.map(|rate| (rate * FIVE_MINUTES).min(f64::MAX)), BYZANTINE, None),
+            (count(self.safety_violations), SAFETY, None),
+            (count(self.liveness_timeouts), TIMEOUTS, None),
+            (seconds(self.stale_data), STALE, Some(("RaftDataStale", 1.0))),
         ];
-        all.into_iter().filter_map(|(value, name, hotstuff, raft)| Some(Limit { name, value: value?, hotstuff, raft }))
+        all.into_iter().filter_map(|(value, name, raft)| {
+            let hotstuff = match name {
+                STALE => Some("HotStuffDataStale"),
+                _ => derived(name).map(|derived| derived.from),
+            };
+            Some(Limit { name, value: value?, hotstuff, raft })
+        })
     }
 
     fn recipe(&self, limit: &Limit, bundles: &[Bundle]) -> Recipe {
@@ -125,16 +127,15 @@ impl AlertConfig {
                         "avg_over_time($transaction_throughput[1m]) and $transaction_throughput offset 2m"
                     }
                 };
-                Recipe::threshold(name, expression.replace('$', prefix), Bound::Below(value))
-                    .hold(Duration::from_secs(30))
-                    .component("consensus")
-                    .summary("Throughput is low")
-                    .description("{{ $value | humanize }} commits per second over the last minute.")
-                    .action("Check that clients are still sending requests, then check latencies and view changes.")
+                let expression = expression.replace('$', prefix);
+                Recipe::from(&THROUGHPUT_LOW.when_beyond(expression, Bound::Below(value)))
             }
-            STALE => self.stale_recipe().component("metrics").action(
-                "Check that the process is running, and check tachometer_callback_panics_total.",
-            ),
+            STALE => self
+                .stale_recipe()
+                .severity(METRICS_STALE.severity)
+                .component(METRICS_STALE.component)
+                .summary(METRICS_STALE.summary)
+                .action(METRICS_STALE.action),
             _ => {
                 let mut alerts = bundles.iter().flat_map(Bundle::alerts);
                 let declared = alerts.find(|alert| Some(alert.name) == limit.hotstuff);
@@ -157,21 +158,17 @@ impl AlertConfig {
         let age = duration::format(age).unwrap_or_default();
         let expression =
             format!("absent_over_time({hotstuff}[{age}]) and absent_over_time({raft}[{age}])");
-        Recipe::condition(STALE, expression)
-            .severity(Severity::Critical)
-            .summary("The metrics are stale")
-            .description(format!(
-                "Neither {hotstuff} nor {raft} has had a new sample for {age}, so other alerts are \
+        Recipe::condition(STALE, expression).description(format!(
+            "Neither {hotstuff} nor {raft} has had a new sample for {age}, so other alerts are \
                  based on old data."
-            ))
+        ))
     }
 
     /// Returns the `declared` alert with the name and the value of `limit`.
     fn derive(&self, &Limit { name, value, .. }: &Limit, declared: &Alert) -> Alert {
         let mut alert = Alert { name, ..declared.clone() };
-        // A bundle only guesses these limits, whereas the operator has chosen this one.
-        if matches!(name, BLOCK_TIME | BYZANTINE | TIMEOUTS) {
-            alert.severity = Severity::Critical;
+        if let Some(severity) = derived(name).and_then(|derived| derived.severity) {
+            alert.severity = severity;
         }
         let expression = match (self.consensus, name, self.max_block_time) {
             (ConsensusKind::Raft, ..) => for_raft(&mut alert).replace('$', self.prefix()),

@@ -29,6 +29,7 @@ use crate::rules::{AlertState, severity_rank};
 use std::collections::{HashMap, HashSet};
 use std::hash::Hash;
 use tachometer_catalogue::labels::{CLUSTER_LABELS, GROUP_LABELS};
+use tachometer_catalogue::meaning::{is_about_isolation, is_target_down};
 use tachometer_query::Labels;
 use tachometer_support::sort;
 
@@ -98,9 +99,8 @@ impl<'a> Report<'a> {
     /// Returns `true` if the alert reports that its node cannot take part in consensus.
     fn has_lost_quorum(&self) -> bool {
         let name = self.labels.get("alertname").unwrap_or_default();
-        let is_leaderless = name.ends_with("NoLeader") || name.ends_with("Isolated");
         let is_critical = self.labels.get("component") == Some("consensus") && self.pages();
-        self.accused.is_none() && (is_leaderless || is_critical)
+        self.accused.is_none() && (is_critical || is_about_isolation(name))
     }
 
     fn pages(&self) -> bool {
@@ -131,7 +131,7 @@ fn unreachable_processes<'a>(reports: &[Report<'a>]) -> HashSet<&'a str> {
     let is_unreachable = |report: &&Report<'_>| {
         report.is_firing
             && report.labels.get("component") == Some("fleet")
-            && (report.pages() || report.labels.get("alertname") == Some("FleetTargetDown"))
+            && (report.pages() || report.labels.get("alertname").is_some_and(is_target_down))
     };
     reports.iter().filter(is_unreachable).filter_map(Report::affected_process).collect()
 }

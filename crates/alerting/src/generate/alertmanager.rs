@@ -1,48 +1,11 @@
 //! An Alertmanager configuration that makes the trouble of one cluster one page.
 //!
 //! Pages and warnings are separate groups, because a page that joined a group of warnings would wait for
-//! that group's interval. Only the symptoms listed here are inhibited, so a new alert is never hidden.
+//! that group's interval. An alert is inhibited only if its [`Role`] in the catalogue says so.
 
 use tachometer_catalogue::labels::GROUP_LABELS;
-use tachometer_catalogue::meaning::OUTAGES;
+use tachometer_catalogue::meaning::{CLUSTER_ALERTS, Role, names};
 use tachometer_diagnosis::Roles;
-
-/// The alerts that a fault of a cluster may cause.
-const OF_CLUSTER: &str =
-    "(Raft|HotStuff|Canary|FleetTarget|Process).*|FleetOutage|Service(Unheard|DataStale|Gone)";
-
-/// Data is lost or may have diverged, which must not wait behind another page.
-const DAMAGE: [&str; 4] =
-    ["RaftSplitBrain", "RaftLogsLost", "RaftCommitsLost", "HotStuffSafetyViolation"];
-
-/// The pages that follow from an outage.
-const CONSEQUENCES: [&str; 10] = [
-    "RaftClientsUnserved",
-    "RaftCommitsStalled",
-    "RaftLeaderIsolated",
-    "RaftNoLeader",
-    "RaftOftenUnavailable",
-    "RaftReadsFailing",
-    "RaftReadsSlow",
-    "RaftWritesFailing",
-    "RaftWritesSlow",
-    "HotStuffCommitsStalled",
-];
-
-/// The warnings that accompany many pages, and point to no cause.
-const SYMPTOMS: [&str; 11] = [
-    "RaftClientsDegraded",
-    "RaftCommitLatencyHigh",
-    "RaftFollowerLag",
-    "RaftFollowerLagEntries",
-    "RaftLeaderFlapping",
-    "RaftRpcErrors",
-    "HotStuffBlockTimeHigh",
-    "HotStuffLivenessTimeouts",
-    "HotStuffMessageLoss",
-    "HotStuffViewChangesFrequent",
-    "HotStuffViewsWasted",
-];
 
 /// Returns `alertmanager.yml` for the [checked](crate::check_label_role) `roles` of labels. Its receivers
 /// post to the URL `webhook`.
@@ -59,9 +22,9 @@ pub fn alertmanager_config(roles: &[(String, String)], webhook: &str) -> String 
     group_interval: 5m
     routes:
     # One page for each cluster. Lost or diverging data pages separately.
-    - matchers: ['alertname =~ "{OF_CLUSTER}"', 'alertname !~ "{damage}"']
+    - matchers: ['alertname =~ "{CLUSTER_ALERTS}"', 'alertname !~ "{damage}"']
       group_by: [{cluster}]
-  - matchers: ['alertname =~ "{OF_CLUSTER}"']
+  - matchers: ['alertname =~ "{CLUSTER_ALERTS}"']
     group_by: [{cluster}]
     group_wait: 30s
     # Some warnings outlast their fault by five minutes.
@@ -83,10 +46,10 @@ receivers:
 "#,
         cluster = roles.clusters().join(", "),
         group = GROUP_LABELS.join(", "),
-        damage = DAMAGE.join("|"),
-        outages = OUTAGES.join("|"),
-        consequences = CONSEQUENCES.join("|"),
-        symptoms = SYMPTOMS.join("|"),
+        damage = names(Role::Damage).join("|"),
+        outages = names(Role::Outage).join("|"),
+        consequences = names(Role::Consequence).join("|"),
+        symptoms = names(Role::Symptom).join("|"),
         url = serde_json::Value::from(webhook),
     )
 }

@@ -41,4 +41,8 @@ pub(crate) trait Diagnoser: Any + Debug + Send + Sync {
     /// Sets whether the history has no room for some of those series.
     #[cfg(feature = "history")]
     fn set_lacks_series(&mut self, lacks_series: bool);
+
+    /// Returns the alert that fires while the history has no room for the series of pages.
+    #[cfg(feature = "history")]
+    fn shortage_alert(&self) -> super::recipes::Recipe;
 }

@@ -50,7 +50,7 @@ pub use performance::PerformanceMetrics;
 pub use state::StateMetrics;
 pub use storage::StorageMetrics;
 
-use crate::meaning::{Meaning, Topic};
+use crate::meaning::{Meaning, Pattern, Role, Topic};
 use tachometer_engine::Unregister as _;
 use tachometer_engine::declare::Bundle;
 use tachometer_engine::{Counter, Error, Family, Histogram, LabelEnum, MetricBuilder, Registry};
@@ -64,15 +64,33 @@ const fn limit_by<L: LabelEnum>() -> usize {
 }
 
 pub(crate) const MEANINGS: &[Meaning] = &[
-    ("HotStuffSafetyViolation", Topic::Safety, None),
-    ("HotStuffOwnValidatorFailing", Topic::OwnValidator, None),
-    ("HotStuffViewChangesFrequent", Topic::Absence, None),
-    ("HotStuffLivenessTimeouts", Topic::Absence, None),
-    ("HotStuffViewsWasted", Topic::Absence, None),
-    ("HotStuffMessageLoss", Topic::Absence, None),
-    ("HotStuffPartitioned", Topic::Absence, None),
-    ("HotStuff*", Topic::Chain, None),
+    Meaning::new("HotStuffChainHalted", Role::Outage).about(Topic::Chain),
+    Meaning::new("HotStuffSafetyViolation", Role::Damage).about(Topic::Safety),
+    Meaning::new("HotStuffCommitsStalled", Role::Consequence).about(Topic::Chain),
+    Meaning::new("HotStuffBlockTimeHigh", Role::Symptom).about(Topic::Chain),
+    Meaning::new("HotStuffLivenessTimeouts", Role::Symptom).about(Topic::Absence),
+    Meaning::new("HotStuffMessageLoss", Role::Symptom).about(Topic::Absence),
+    Meaning::new("HotStuffViewChangesFrequent", Role::Symptom).about(Topic::Absence),
+    Meaning::new("HotStuffViewsWasted", Role::Symptom).about(Topic::Absence),
+    Meaning::new("HotStuffBandwidthFull", Role::Cluster).about(Topic::Chain),
+    Meaning::new("HotStuffByzantineBehavior", Role::Cluster).about(Topic::Chain),
+    Meaning::new("HotStuffDataAbsent", Role::Cluster).about(Topic::Chain),
+    Meaning::new("HotStuffDataStale", Role::Cluster).about(Topic::Chain),
+    Meaning::new("HotStuffOwnValidatorFailing", Role::Cluster).about(Topic::OwnValidator),
+    Meaning::new("HotStuffOwnVotesMissing", Role::Cluster).about(Topic::Chain),
+    Meaning::new("HotStuffPartitioned", Role::Cluster).about(Topic::Absence),
+    Meaning::new("HotStuffPeerDisconnects", Role::Cluster).about(Topic::Chain),
+    Meaning::new("HotStuffPeerLatencyHigh", Role::Cluster).about(Topic::Chain),
+    Meaning::new("HotStuffPeerSilent", Role::Cluster).about(Topic::Chain),
+    Meaning::new("HotStuffProposalsMissing", Role::Cluster).about(Topic::Chain),
+    Meaning::new("HotStuffStorageErrors", Role::Cluster).about(Topic::Chain),
+    Meaning::new("HotStuffStorageFull", Role::Cluster).about(Topic::Chain),
+    Meaning::new("HotStuffTransactionsRefused", Role::Cluster).about(Topic::Chain),
+    Meaning::new("HotStuffValidatorAbsent", Role::Cluster).about(Topic::Chain),
+    Meaning::new("HotStuffVotesMissing", Role::Cluster).about(Topic::Chain),
 ];
+
+pub(crate) const PATTERNS: &[Pattern] = &[("HotStuff*", Topic::Chain, None)];
 
 /// All metrics of one HotStuff-2 replica. See the module documentation for an example.
 #[derive(Clone, Debug)]

@@ -64,7 +64,7 @@ pub use peer::{PeerMetrics, RequestCounters};
 
 use crate::thresholds::{ERROR_SHARE, LEADER_CHANGES, Latencies};
 use labels::NODE_STATES;
-pub(crate) use meanings::MEANINGS;
+pub(crate) use meanings::{MEANINGS, PATTERNS};
 pub(crate) use queries::unless_served;
 use queries::{FOLLOWER_SILENCE, slow_writes_description};
 use std::time::Duration;

@@ -90,7 +90,9 @@ fn bundle_documentation_is_current() {
     let mut index = "# The catalogue\n\nThese pages list the metrics, derived series and alerts of the bundles in \
                      `tachometer::catalogue`. Each page is generated from the bundle's declaration, from which `tacho generate` \
                      also writes dashboards and rule files.\n\n| Bundle | Description | Series | Alerts |\n|---|---|---|---|\n".to_owned();
-    let mut expected_files = vec!["README.md".to_owned(), "tachometer.md".to_owned()];
+    let mut expected_files =
+        ["README.md", "alerts.md", "tachometer.md"].map(str::to_owned).to_vec();
+    assert_current("docs/catalogue/alerts.md", &crate::alerts_page::markdown());
     for bundle in &bundles {
         let file = format!("{}.md", bundle.id());
         assert_current(&format!("docs/catalogue/{file}"), &bundle.to_markdown());
@@ -102,7 +104,7 @@ fn bundle_documentation_is_current() {
         );
         expected_files.push(file);
     }
-    index += "\n[tachometer's own metrics](tachometer.md) have a separate page.\n\n\
+    index += "\n[tachometer's own metrics](tachometer.md) have a separate page, and so have [the roles of alerts and the alerts outside the bundles](alerts.md).\n\n\
               A panel from a histogram's *quantiles* plots this for 0.5, 0.99 and 0.999. The second half reads classic histograms.\n\n\
               ```promql\nhistogram_quantile(0.99, sum(rate(NAME[1m]))) or histogram_quantile(0.99, sum by (le) (rate(NAME_bucket[1m])))\n```\n";
     assert_current("docs/catalogue/README.md", &index);

@@ -2,6 +2,7 @@
 //! checks each bundle's generated artefacts, such as dashboards and rules, against its declaration.
 
 mod absent;
+mod alerts_page;
 mod artefacts;
 mod custom;
 mod declared;
@@ -11,6 +12,7 @@ mod giving_way;
 mod handles;
 mod inventory;
 mod prefixes;
+mod roles;
 mod units;
 
 use artefacts::Artefacts;

@@ -4,12 +4,9 @@ use super::roles::Roles;
 use crate::Run;
 use tachometer_catalogue::continuity;
 use tachometer_catalogue::labels::GROUP_LABELS;
+use tachometer_catalogue::unbundled::roster::KNOWN_NODES;
 use tachometer_query::{Labels, QueryError};
 use tachometer_support::late::MEMORY_HOURS;
-
-/// Has a series for each replica that should be there, with the time at which it was last seen. A last
-/// value of 0 means that it was removed.
-pub const KNOWN_NODES: &str = "raft:node_known:timestamp_seconds";
 
 /// Returns the last identities of the replicas on the targets that have none now, unless they were removed.
 /// This needs none of the rules.

@@ -17,9 +17,11 @@ use tachometer::Backend;
 use tachometer::config::{HistoryConfig, Span};
 use tachometer::health::{CheckOutcome, HealthBuilder};
 use tachometer::query::Source;
+use tachometer::rules::recipes::Recipe;
 use tachometer::rules::{AlertState, Evaluation, RuleFile, RuleObserver, Rules};
 use tachometer_alerting::clusters::cluster_labels;
 use tachometer_alerting::rules::status::is_blind;
+use tachometer_catalogue::unbundled::monitoring::{self, FLEET_BACKEND_DOWN};
 use tachometer_diagnosis::Layout;
 
 use crate::mapping::Mapped;
@@ -27,10 +29,10 @@ use crate::mirror::Mirror;
 use crate::query::fetch_data_end_ms;
 use crate::time::{now_ms, to_ms};
 pub(super) use contents::Contents;
-use source::{BACKEND_BLIND, BACKEND_UP, GuardedSource};
+use source::GuardedSource;
 
 /// The health component of the backend.
-const COMPONENT: &str = "backend";
+const COMPONENT: &str = FLEET_BACKEND_DOWN.component;
 /// The name of the file with the rules about the backend.
 const RULE_FILE: &str = "fleet_backend.yml";
 /// The timeout of a request, unless `backend_time_limit` is configured.
@@ -206,9 +208,9 @@ impl RuleObserver for Watched {
         *self.cluster_labels.lock() = cluster_labels(rules);
         self.is_judged.store(self.has_rules.load(Relaxed), Relaxed);
         // One page is enough. A backend that fails only now and then does not fire the other one.
-        let is_down = rules
-            .alerts()
-            .any(|(_, name, it)| name == "FleetBackendDown" && it.state == AlertState::Firing);
+        let is_down = rules.alerts().any(|(_, name, it)| {
+            name == FLEET_BACKEND_DOWN.meaning.name && it.state == AlertState::Firing
+        });
         // The operator's own alerts need no series of a bundle.
         let others = rules.status().filter(|(file, ..)| *file != RULE_FILE);
         let watches_nothing = self.is_empty.load(Relaxed)
@@ -221,28 +223,6 @@ impl RuleObserver for Watched {
 
 /// Returns the rules that page while other alerts may fail to.
 pub(super) fn rules() -> anyhow::Result<RuleFile> {
-    let text = format!(
-        "
-groups:
-- name: fleet_backend
-  rules:
-  - alert: FleetBackendDown
-    expr: {BACKEND_UP} == 0
-    for: 30s
-    labels: {{severity: critical, component: {COMPONENT}}}
-    annotations:
-      summary: The fleet's backend does not respond
-      description: No rule can be evaluated, so alerts neither fire nor resolve.
-      action: Check the server, and the fleet's URL and credentials for it. /health has the error.
-  - alert: FleetBlind
-    expr: {BACKEND_BLIND} == 1
-    for: 40s
-    labels: {{severity: critical, component: {COMPONENT}}}
-    annotations:
-      summary: The fleet cannot see its clusters fully
-      description: Results are partial, series are missing or queries fail, so an outage may not page.
-      action: Read the reason in /health, and check the server's stores, limits and relabelling.
-"
-    );
-    Ok(RuleFile::parse(RULE_FILE, &text)?)
+    let recipes = monitoring::of_backend().map(|alert| Recipe::from(&alert));
+    Ok(RuleFile::of_recipes(RULE_FILE, "fleet_backend", &recipes)?)
 }

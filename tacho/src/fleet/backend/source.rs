@@ -8,15 +8,11 @@ use tachometer::query::{
     Answer, Distribution, Labels, Matcher, Query, QueryError, Series, Settings, Source,
 };
 use tachometer_alerting::rules::status::PARTIAL_RESULT;
+use tachometer_catalogue::unbundled::monitoring::{BACKEND_BLIND, BACKEND_UP};
 use tachometer_query::syntax::Inspect as _;
 use tachometer_query::{InstantSample, METRIC_NAME, Sample, Times, forward_source};
 
 use crate::mirror::Mirror;
-
-/// The series that says whether the backend responds: 1 or 0. Only the fleet's rules can read it.
-pub(super) const BACKEND_UP: &str = "fleet_backend_up";
-/// The same for whether an outage could go unnoticed for any reason.
-pub(super) const BACKEND_BLIND: &str = "fleet_backend_blind";
 
 /// A backend whose queries fail at once while it is known not to respond. Otherwise each rule would
 /// wait for a timeout of its own. It also provides [`BACKEND_UP`] and [`BACKEND_BLIND`].

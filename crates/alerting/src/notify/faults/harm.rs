@@ -8,7 +8,7 @@ use crate::notify::notification::ReportedAlert;
 use std::collections::HashMap;
 use std::hash::BuildHasher as _;
 use tachometer_catalogue::labels::GROUP_LABELS;
-use tachometer_catalogue::meaning::OUTAGES;
+use tachometer_catalogue::meaning::{Role, role};
 
 /// The pages of one fault begin within this time, because their rules have different windows.
 const ONSET_MS: u64 = 60_000;
@@ -31,7 +31,7 @@ impl Pages {
     fn add(&mut self, now_ms: i64, page: &ReportedAlert, has_cause: bool) -> bool {
         let label = |name| page.alert.labels.get(name).unwrap_or_default();
         let kind = [label("alertname"), label("operation")];
-        let is_outage = OUTAGES.contains(&kind[0]);
+        let is_outage = role(kind[0]) == Some(Role::Outage);
         let follows_outage = self.outage_ms.is_some_and(|ms| now_ms.abs_diff(ms) < CALM_MS);
         let is_new = !self.kinds.iter().any(|known| *known == kind);
 

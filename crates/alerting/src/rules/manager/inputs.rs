@@ -10,19 +10,7 @@ use tachometer_query::Matcher;
 use tachometer_query::syntax::Inspect;
 
 const FILE: &str = "tachometer_history.yml";
-/// Reads no series, so it works however little the history holds.
-const TOO_SMALL: &str = "
-groups:
-- name: tachometer_history
-  rules:
-  - alert: HistoryTooSmall
-    expr: vector(1)
-    labels: {severity: critical, component: metrics}
-    annotations:
-      summary: Critical alerts may not fire, because the history is too small; raise history.max_bytes
-      description: The series that critical alerts read do not fit into the history's memory, even without any others.
-      action: Raise history.max_bytes, and budget.memory if that is set.
-";
+const GROUP: &str = "tachometer_history";
 
 /// Returns `true` for the severities that make a component's health critical or failing.
 pub(super) fn is_at_least_critical(severity: &str) -> bool {
@@ -81,8 +69,10 @@ pub(super) fn follow_shortage(starved: Purpose, rules: &mut Rules) {
     let is_too_small = starved == Purpose::Pages;
     if is_too_small != rules.groups.iter().any(|group| group.file == FILE) {
         let others = rules.files().into_iter().filter(|file| file.name != FILE);
-        let own =
-            is_too_small.then(|| RuleFile::parse(FILE, TOO_SMALL).expect("the rule is valid"));
+        let own = is_too_small.then(|| {
+            let alert = rules.diagnoser.shortage_alert();
+            RuleFile::of_recipes(FILE, GROUP, &[alert]).expect("the rule is valid")
+        });
         rules.replace(others.chain(own));
     }
 }

@@ -3,10 +3,47 @@
 //! A dead node exports nothing, and a failed scrape does not say which targets are Raft nodes. A recording
 //! rule therefore remembers the replicas, and the alerts compare those with the ones that run.
 
-use tachometer_catalogue::labels::GROUP_LABELS;
-use tachometer_catalogue::raft::NodeState;
-use tachometer_diagnosis::{KNOWN_NODES, Roles};
-use tachometer_support::late::{MEMORY_HOURS, MEMORY_SECONDS, RESTART_HOURS};
+use super::Declaration;
+use crate::labels::{CLUSTER_LABELS, GROUP_LABELS};
+use crate::meaning::{Meaning, Role, Topic};
+use crate::raft::NodeState;
+use crate::served::node_labels;
+use std::time::Duration;
+use tachometer_engine::declare::{Bundle, Series, Severity};
+use tachometer_support::late::{MEMORY_SECONDS, RESTART_HOURS};
+
+/// No node is left to report the outage itself.
+pub(super) const CLUSTER_DOWN: Declaration = Declaration {
+    meaning: Meaning::new("RaftClusterDown", Role::Outage).about(Topic::Roster),
+    raised_by: "`tacho fleet`, and the generated `raft_targets.yml`",
+    severity: Severity::Critical,
+    component: "consensus",
+    hold: Duration::from_secs(10),
+    keep_firing: Duration::ZERO,
+    summary: "All nodes of the Raft cluster are gone",
+    description: "Every voter of this cluster or group is down, has left service discovery or no \
+             longer runs Raft.",
+    action: "Check that the nodes are running, and that they can be scraped. If the cluster was \
+             removed or relabelled on purpose, remove its targets. In Prometheus, also silence \
+             this alert for 24 hours.",
+};
+
+/// A fleet that scrapes has its own alerts for failed scrapes.
+pub(super) const NODE_DOWN: Declaration = Declaration {
+    meaning: Meaning::new("RaftNodeDown", Role::Cluster).about(Topic::Replica),
+    raised_by: "`tacho fleet` if it reads a server, and the generated `raft_targets.yml`",
+    severity: Severity::Warning,
+    component: "consensus",
+    hold: Duration::from_secs(10),
+    keep_firing: Duration::ZERO,
+    summary: "The Raft node at {{ $labels.instance }} is down",
+    description: "Scrapes of {{ $labels.instance }} are failing.",
+    action: "Check that its process is running and its listener responds.",
+};
+
+/// Has a series for each replica that should be there, with the time at which it was last seen. A last
+/// value of 0 means that it was removed.
+pub const KNOWN_NODES: &str = "raft:node_known:timestamp_seconds";
 
 /// Is 1 for each of those that had a vote in the last membership that it has reported.
 const VOTER: &str = "raft:node_known:voter";
@@ -30,9 +67,10 @@ pub enum Scraper {
     Fleet,
 }
 
-/// Returns the text of the rule file.
-pub(super) fn rules(scraper: Scraper) -> String {
-    let (cluster, nodes) = (Roles::default().clusters().join(", "), Roles::default().nodes());
+/// Returns the rules, as a bundle without metrics.
+#[inline]
+pub fn rules(scraper: Scraper) -> Bundle {
+    let (cluster, nodes) = (CLUSTER_LABELS.join(", "), node_labels());
     let groups = GROUP_LABELS.join(", ");
     let (node, group) = (format!("{cluster}, instance"), format!("{cluster}, {groups}"));
     let known = format!("({KNOWN_NODES} > 0)");
@@ -118,60 +156,40 @@ pub(super) fn rules(scraper: Scraper) -> String {
         "count without ({nodes}) (up == 0 and {target} ({known} and on ({group}) {started})) > 2 \
          unless ignoring ({nodes}) up == 1"
     );
-    // A fleet has its own alerts for failed scrapes.
-    let (node_down, is_unreported) = match scraper {
-        Scraper::Prometheus => (
-            format!(
-                r#"
-  - alert: RaftNodeDown
-    expr: group by ({node}) ({known}) and {target} up == 0 unless on ({node}) {exporting}
-    for: 10s
-    labels: {{severity: warning, component: consensus}}
-    annotations:
-      summary: The Raft node at {{{{ $labels.instance }}}} is down
-      description: Scrapes of {{{{ $labels.instance }}}} are failing.
-      action: Check that its process is running and its listener responds."#
-            ),
-            "",
-        ),
-        Scraper::Fleet => (String::new(), " unless on (instance) fleet_target_stale == 1"),
+    let ungrouped = GROUP_LABELS.map(|name| format!("{name}=\"\"")).join(", ");
+
+    let known_nodes = format!(
+        "time() * {seen} unless {target} {LINKS_ETCD} or {REMOVED} or {earlier} > 0 and {is_kept} \
+         or time() * ({lately})"
+    );
+    let voter = format!(
+        "(0 * group by ({node}, {groups}) ({bystanders} and raft_cluster_size > 0) \
+         or group by ({node}, {groups}) (raft_member == 1) or last_over_time({VOTER}[{range}])) and {known}"
+    );
+    let group_gone = format!(
+        "group by ({group}) ({known} unless {KNOWN_NODES}{{{ungrouped}}}) unless on ({group}) {started}"
+    );
+    let mut series = Series::recorded("targets", "")
+        .step(UNREGISTERED, unregistered)
+        .step(REMOVED, format!("0 * ({removed} or {relabelled})"))
+        .step(KNOWN_NODES, known_nodes)
+        .step(VOTER, voter)
+        .step(BYSTANDER, format!("{uncounted} or {LINKS_ETCD}"))
+        .step(GROUP_GONE, group_gone)
+        .step(TARGETS_GONE, labelled);
+
+    let is_unreported = match scraper {
+        Scraper::Prometheus => {
+            series = series.alert(NODE_DOWN.when(format!(
+                "group by ({node}) ({known}) and {target} up == 0 unless on ({node}) {exporting}"
+            )));
+            ""
+        }
+        Scraper::Fleet => " unless on (instance) fleet_target_stale == 1",
     };
-    format!(
-        r#"
-groups:
-- name: raft_targets
-  rules:
-  - record: {UNREGISTERED}
-    expr: {unregistered}
-  - record: {REMOVED}
-    expr: 0 * ({removed} or {relabelled})
-  - record: {KNOWN_NODES}
-    expr: >-
-      time() * {seen} unless {target} {LINKS_ETCD} or {REMOVED} or {earlier} > 0 and {is_kept}
-      or time() * ({lately})
-  - record: {VOTER}
-    expr: >-
-      (0 * group by ({node}, {groups}) ({bystanders} and raft_cluster_size > 0)
-      or group by ({node}, {groups}) (raft_member == 1) or last_over_time({VOTER}[{range}])) and {known}
-  - record: {BYSTANDER}
-    expr: {uncounted} or {LINKS_ETCD}
-  - record: {GROUP_GONE}
-    expr: group by ({group}) ({known} unless {KNOWN_NODES}{{{ungrouped}}}) unless on ({group}) {started}
-  - record: {TARGETS_GONE}
-    expr: {labelled}{node_down}
-  - alert: RaftClusterDown
-    expr: >-
-      group by ({cluster}) ({known}{is_unreported}) unless on ({cluster}) {running}
-      or ({GROUP_GONE} or {TARGETS_GONE}) and on ({cluster}) {running}
-    for: 10s
-    labels: {{severity: critical, component: consensus}}
-    annotations:
-      summary: All nodes of the Raft cluster are gone
-      description: Every voter of this cluster or group is down, has left service discovery or no longer runs Raft.
-      action: >-
-        Check that the nodes are running, and that they can be scraped. If the cluster was removed or
-        relabelled on purpose, remove its targets. In Prometheus, also silence this alert for {MEMORY_HOURS} hours.
-"#,
-        ungrouped = GROUP_LABELS.map(|name| format!("{name}=\"\"")).join(", "),
-    )
+    series = series.alert(CLUSTER_DOWN.when(format!(
+        "group by ({cluster}) ({known}{is_unreported}) unless on ({cluster}) {running} \
+         or ({GROUP_GONE} or {TARGETS_GONE}) and on ({cluster}) {running}"
+    )));
+    Bundle::new(("RaftTargets", "Raft targets", ""), ("", "", &[]), vec![series])
 }
