@@ -11,7 +11,7 @@
 //!   finds the same series.
 
 pub use crate::aggregate::losses::ADAPTER_REFUSALS;
-pub use crate::record::builder::{hidden_if, register_slot};
+pub use crate::record::builder::{copied_counter, hidden_if, register_slot};
 pub use crate::record::current_trace::{
     TraceIds, current_trace, has_trace_source, set_trace_source,
 };
@@ -32,7 +32,7 @@ pub use crate::registry::configure::{configured_buckets, configured_family_limit
 pub use crate::registry::expiry::{add_sweeper, unbind};
 pub use crate::registry::giving_way::giving_way;
 pub use crate::registry::idle::{ExpiryAction, IdleState, Sweep, SweepContext};
-pub use crate::registry::start_times::{copied_counter, had_snapshot};
+pub use crate::registry::start_times::had_snapshot;
 pub use crate::registry::{SlotGuard, declare_bundle, scope_without_overridden};
 pub use crate::summary::family::Summaries;
 pub use crate::summary::has_expired;

@@ -381,3 +381,19 @@ pub fn register_slot(mut metric: MetricBuilder<'_>, kind: Kind) -> Result<SlotGu
     let definition = metric.take_definition(kind);
     metric.registry.bind(&definition, &[metric.labels])
 }
+
+/// Registers a counter that copies a total. If that total began before the start time that a new
+/// series would get, pass its current value as `earlier_total`.
+///
+/// # Errors
+/// See [`MetricBuilder::counter`].
+pub fn copied_counter(
+    metric: MetricBuilder<'_>,
+    earlier_total: Option<u64>,
+) -> Result<Counter, Error> {
+    let slot = register_slot(metric, Kind::Counter)?;
+    if let Some(total) = earlier_total {
+        slot.expect_earlier_total(total);
+    }
+    Ok(slot.into_handle().expect("the series is a counter"))
+}

@@ -1,8 +1,10 @@
 //! Reading a series through its handle, with or without an engine.
 
+use super::gauge;
 use super::histogram::HistogramRef;
 use crate::limits::DEFAULT_CUT_TIMEOUT;
-use crate::{Counter, CounterRef, Unit, UpDownCounter, UpDownCounterRef};
+use crate::registry::amendments::Amendments;
+use crate::{Counter, CounterRef, Gauge, Unit, UpDownCounter, UpDownCounterRef};
 use tachometer_kernel::cut::{self, Buffers, Cut, Cutter};
 use tachometer_kernel::locks;
 use tachometer_kernel::slots::{DISCARD_SLOT, SINK};
@@ -48,6 +50,20 @@ impl UpDownCounterRef<'_> {
     /// Returns the current count; see [`UpDownCounter::value`].
     pub fn value(self) -> i64 {
         current_total(self.slot) as i64
+    }
+}
+
+impl Amendments {
+    /// Gives the snapshot the current value of `gauge`.
+    pub fn gauge(&mut self, gauge: &Gauge) {
+        let slot = gauge.as_ref().slot;
+        self.0.push((slot, gauge::bits(slot)));
+    }
+
+    /// Gives the snapshot the current total of `counter`. No later cut has less.
+    pub fn counter(&mut self, counter: &Counter) {
+        let slot = counter.as_ref().slot;
+        self.0.push((slot, current_total(slot)));
     }
 }
 

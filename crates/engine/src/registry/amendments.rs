@@ -7,27 +7,11 @@
 
 use super::Registry;
 use super::collectors::Collector;
-use crate::record::{gauge, read};
-use crate::{Counter, Gauge};
 use std::sync::Arc;
 
 /// The values that replace those of a snapshot's cut, with their slots.
 #[derive(Debug, Default)]
 pub struct Amendments(pub(crate) Vec<(u32, u64)>);
-
-impl Amendments {
-    /// Gives the snapshot the current value of `gauge`.
-    pub fn gauge(&mut self, gauge: &Gauge) {
-        let slot = gauge.as_ref().slot;
-        self.0.push((slot, gauge::bits(slot)));
-    }
-
-    /// Gives the snapshot the current total of `counter`. No later cut has less.
-    pub fn counter(&mut self, counter: &Counter) {
-        let slot = counter.as_ref().slot;
-        self.0.push((slot, read::current_total(slot)));
-    }
-}
 
 /// The second step of a collector that has run.
 #[derive(Clone)]

@@ -6,8 +6,6 @@
 
 use super::notes::Notes;
 use super::{Registration, Registry, RegistryInner, SlotGuard};
-use crate::record::builder::register_slot;
-use crate::{Counter, Error, Kind, MetricBuilder};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tachometer_kernel::cut::Cutter;
@@ -20,22 +18,6 @@ use tachometer_support::sorted_map::SortedMap;
 /// instead of with the first engine.
 pub fn had_snapshot(registry: &Registry) -> bool {
     registry.inner.had_snapshot()
-}
-
-/// Registers a counter that copies a total. If that total began before the start time that a new
-/// series would get, pass its current value as `earlier_total`.
-///
-/// # Errors
-/// See [`MetricBuilder::counter`].
-pub fn copied_counter(
-    metric: MetricBuilder<'_>,
-    earlier_total: Option<u64>,
-) -> Result<Counter, Error> {
-    let slot = register_slot(metric, Kind::Counter)?;
-    if let Some(total) = earlier_total {
-        slot.expect_earlier_total(total);
-    }
-    Ok(slot.into_handle().expect("the series is a counter"))
 }
 
 impl SlotGuard {
