@@ -26,7 +26,7 @@ mod staged;
 mod system;
 
 pub use file::{LockedFile, LogFile, lock_owner, open_or_create};
-pub use owner::{WriteLock, WriteStatus, is_transient, with_suffix, write_errors};
+pub use owner::{WriteLock, is_transient, with_suffix};
 pub use record::{Checksum, HEADER_BYTES, ScanResult, StopReason, push, scan, seal};
 pub use staged::StagedFile;
 pub use system::{create_private_directory, sync_directory};

@@ -9,6 +9,7 @@ use crate::service::Service;
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
 use tachometer_engine::columns::{SnapshotExt as _, is_histogram};
+use tachometer_engine::diagnostics::write_errors;
 use tachometer_engine::limits::{MAX_HISTOGRAMS, MAX_SCALARS};
 use tachometer_engine::resources::{CpuUsage, MemoryUsage, ShardUse};
 use tachometer_engine::runtime::EngineHandle;
@@ -24,7 +25,7 @@ pub(super) fn report(service: &Service) -> impl Value {
     let points = service.engine.if_alive().map(points_per_metric).unwrap_or_default();
 
     // The files that currently cannot be written. Their data is held in memory in the meantime.
-    let write_errors = tachometer_records::write_errors().into_iter();
+    let write_errors = write_errors().into_iter();
     let write_errors =
         write_errors.map(|(what, reason)| object! { "what": what, "reason": reason });
     object! {

@@ -19,3 +19,4 @@ mod sleeper;
 mod snapshot;
 mod sources;
 pub(crate) mod subscribe;
+pub(crate) mod write_status;

@@ -20,10 +20,9 @@ use std::collections::VecDeque;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use tachometer_engine::diagnostics;
+use tachometer_engine::diagnostics::{self, WriteStatus};
 use tachometer_engine::resources::{Claim, MemoryPart};
 use tachometer_engine::runtime::EngineHandle;
-use tachometer_records::WriteStatus;
 
 /// A queued payload.
 #[derive(Clone, Debug)]
