@@ -7,9 +7,10 @@
 //! A [`Cursor`] remembers the last snapshot that a reader has processed, and reports which series
 //! have started, changed, reset or ended since then.
 //!
-//! [`SnapshotPreparer`] and [`LabelSums`] derive snapshots that have a different set of series.
-//! [`Parts`], [`HistogramCells`] and [`BucketDelta`] give access to histogram buckets.
+//! [`Parts`], [`HistogramCells`] and [`BucketDelta`] give access to histogram buckets. With the feature
+//! `sums`, `SnapshotPreparer` and `LabelSums` derive snapshots that have a different set of series.
 
+#[cfg(feature = "sums")]
 pub use crate::sums::{
     Filter, LabelSums, LabelTest, SelectorParser, SumOver, SumState, SumTracker,
 };
@@ -36,5 +37,6 @@ pub use tachometer_model::snapshot::histogram::parts::octaves_of;
 pub use tachometer_model::snapshot::histogram::parts::{
     HistogramCells, Parts, Sums, bucket_count_of, bucket_range,
 };
+#[cfg(feature = "sums")]
 pub use tachometer_model::snapshot::outgoing::{RemovedSeries, SnapshotPreparer};
 pub use tachometer_model::snapshot::slow::{SlowOperationParts, StagedMetric};

@@ -15,7 +15,7 @@
 //! | [`naming`] | Represents label sets, and validates names and labels. |
 //! | [`resources`] | Keeps components within the memory and CPU budgets. |
 //! | [`runtime`] | Attaches components to a running engine. |
-//! | [`standalone`] | Records in metrics that exist outside any registry. |
+//! | `standalone` | Records in metrics that exist outside any registry. Needs the feature of that name. |
 
 // The private modules form layers, and none imports from a later layer. `docs/architecture.md`
 // lists them.
@@ -46,8 +46,10 @@ pub mod resources;
 pub mod runtime;
 mod setters;
 mod sketch;
+#[cfg(feature = "standalone")]
 pub mod standalone;
 mod summary;
+#[cfg(feature = "sums")]
 mod sums;
 mod time;
 mod worst;

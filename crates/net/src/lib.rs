@@ -10,6 +10,7 @@ pub mod caller;
 pub mod client;
 #[cfg(feature = "client")]
 pub mod delivery;
+#[cfg(feature = "identity")]
 pub mod identity;
 pub mod limits;
 pub mod reload;
@@ -17,4 +18,5 @@ pub mod secret;
 pub mod settings;
 #[cfg(feature = "tls")]
 pub mod tls;
+#[cfg(feature = "client")]
 pub mod url;

@@ -12,6 +12,7 @@ mod filter;
 pub mod hdr_log;
 #[cfg(feature = "hdr-v2")]
 pub mod hdr_v2;
+#[cfg(feature = "outgoing")]
 pub mod outgoing;
 pub mod series;
 pub mod slow;
