@@ -7,6 +7,7 @@
 macro_rules! setters {
     ($($(#[$doc:meta])* $name:ident($value:ident: $type:ty) => $($field:tt).+;)*) => { $(
         $(#[$doc])*
+        #[inline]
         pub fn $name(mut self, $value: $type) -> Self {
             self.$($field).+ = $value.into();
             self
@@ -25,6 +26,7 @@ macro_rules! setters {
 macro_rules! debug {
     ($($name:ident { $($field:ident),* })*) => { $(
         impl std::fmt::Debug for $name {
+            #[inline]
             fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
                 let mut debug = f.debug_struct(stringify!($name));
                 $(debug.field(stringify!($field), &self.$field);)*
@@ -34,6 +36,7 @@ macro_rules! debug {
     )* };
     ($name:ident as text) => {
         impl std::fmt::Debug for $name {
+            #[inline]
             fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
                 std::fmt::Display::fmt(self, f)
             }

@@ -52,6 +52,7 @@ fn initialized_entries<T>(level: &Level<T>) -> impl Iterator<Item = (usize, &T)>
 }
 
 impl Sketch {
+    #[inline]
     pub(crate) fn new(precision: Precision) -> Sketch {
         let bucket_bits = tachometer_model::definition::shape_of(precision).half_bits();
         Sketch {
@@ -96,6 +97,7 @@ impl Sketch {
     }
 
     /// Discards all values, without allocating.
+    #[inline]
     pub(crate) fn clear(&self) {
         let ranges =
             initialized_entries(&self.ranges).flat_map(|(_, all)| initialized_entries(all));
@@ -108,6 +110,7 @@ impl Sketch {
     }
 
     /// Moves all values to `slice`, and returns their number.
+    #[inline]
     fn drain(&self, slice: &mut Slice) -> u64 {
         let mut count = self.unbucketed.swap(0, SeqCst);
         for (group, ranges) in initialized_entries(&self.ranges) {
@@ -174,6 +177,7 @@ pub(crate) struct Window {
 
 impl Window {
     /// Moves the values of `sketch` into the slice for the time `now`, and returns their number.
+    #[inline]
     pub(crate) fn drain_from(
         &mut self,
         sketch: &Sketch,
@@ -189,6 +193,7 @@ impl Window {
     }
 
     /// Drops the slices that began `length` or more before `now`. Returns whether there were any.
+    #[inline]
     pub(crate) fn expire(&mut self, now: Duration, length: Duration) -> bool {
         let old_len = self.slices.len();
         for slice in &mut self.slices {

@@ -31,6 +31,7 @@ struct Entry {
 impl Entry {
     /// Returns whether histogram `index` still has the version and exemplars that were last
     /// encoded.
+    #[inline]
     fn is_current(&self, snapshot: &Snapshot, index: usize) -> bool {
         let has_same_exemplars = match (&self.exemplars, &snapshot.columns().exemplars[index]) {
             (None, None) => true,
@@ -43,12 +44,14 @@ impl Entry {
 
 impl HistogramCache {
     /// Clears the cache and sizes it for a layout with `histogram_count` histograms.
+    #[inline]
     pub(crate) fn reset(&mut self, histogram_count: usize) {
         self.histograms.clear();
         self.histograms.resize_with(histogram_count, Entry::default);
         self.reserved_bytes = 0;
     }
 
+    #[inline]
     pub(crate) fn heap_bytes(&self) -> usize {
         self.histograms.capacity() * size_of::<Entry>() + self.reserved_bytes
     }
@@ -70,6 +73,7 @@ impl HistogramCache {
     /// The bytes are cached only when the same version is encoded a second time, so a histogram
     /// that always changes is never copied. Twice the encoded length is reserved the first time, so
     /// that later calls do not allocate even if the encoding grows.
+    #[inline]
     pub(crate) fn insert(&mut self, snapshot: &Snapshot, index: usize, encoded: &[u8]) {
         let entry = &mut self.histograms[index];
         entry.bytes.clear();

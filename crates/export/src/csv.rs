@@ -71,6 +71,7 @@ impl CsvEncoder {
     /// These buckets are in the *recorded* unit, for example nanoseconds when the `unit` column is
     /// `seconds`.
     #[cfg(feature = "json")]
+    #[inline]
     pub fn with_hdr(mut self, hdr: bool) -> Self {
         self.hdr = hdr.then(Default::default);
         self
@@ -80,10 +81,12 @@ impl CsvEncoder {
 with_quantiles!(CsvEncoder, "p999");
 
 impl Encoder for CsvEncoder {
+    #[inline]
     fn content_type(&self) -> &str {
         Self::CONTENT_TYPE
     }
 
+    #[inline]
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
         snapshot.columns().request_hdr_buckets();
         let layout = &snapshot.columns().layout;
@@ -149,6 +152,7 @@ impl Encoder for CsvEncoder {
 }
 
 /// Writes the columns that identify a series: `name,type,unit,labels,`.
+#[inline]
 fn write_series_name(out: &mut Vec<u8>, series: SeriesName<'_>) {
     let unit = Unit::suffix(series.unit).unwrap_or("");
     // CSV writes integers and floats alike, so `float_counter` becomes `counter`, and

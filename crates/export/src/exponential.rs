@@ -18,6 +18,7 @@ use tachometer_engine::{HistogramSnapshot, Precision, Unit};
 
 /// Returns the schema for a precision. The three schemas have 8, 64 and 256 buckets per power of
 /// two, where HDR has 16, 128 and 1024.
+#[inline]
 pub(crate) const fn schema(precision: Precision) -> i32 {
     match precision {
         Precision::One => 3,
@@ -43,20 +44,24 @@ pub(crate) trait WrappingCount: Copy + Default + Into<u64> {
 }
 
 impl WrappingCount for u64 {
+    #[inline]
     fn truncate(count: u64) -> u64 {
         count
     }
 
+    #[inline]
     fn as_narrow(_: &[u64]) -> Option<&[u32]> {
         None
     }
 }
 
 impl WrappingCount for u32 {
+    #[inline]
     fn truncate(count: u64) -> u32 {
         count as u32
     }
 
+    #[inline]
     fn as_narrow(counts: &[u32]) -> Option<&[u32]> {
         Some(counts)
     }
@@ -262,6 +267,7 @@ struct Table {
 const ZERO_BUCKET: i16 = i16::MIN;
 
 /// Returns the exponential index of each HDR bucket, by its [ordinal](HistogramSnapshot::ordinals).
+#[inline]
 pub(crate) fn indexes(precision: Precision, unit: Unit) -> &'static [i16] {
     &Table::get(precision, unit).indexes
 }
@@ -271,16 +277,19 @@ pub(crate) fn indexes(precision: Precision, unit: Unit) -> &'static [i16] {
 pub(crate) const TABLE_COUNT: usize = 6;
 
 /// Returns the index of the table for `precision` and `unit`, which is below [`TABLE_COUNT`].
+#[inline]
 pub(crate) fn table_index(precision: Precision, unit: Unit) -> usize {
     usize::from(precision.figures() - 1) * 2 + usize::from(unit.divisor() != 1)
 }
 
 impl Table {
+    #[inline]
     fn get(precision: Precision, unit: Unit) -> &'static Table {
         static TABLES: [OnceBox<Table>; TABLE_COUNT] = [const { OnceBox::new() }; TABLE_COUNT];
         TABLES[table_index(precision, unit)].get_or_init(|| Box::new(Table::new(precision, unit)))
     }
 
+    #[inline]
     fn new(precision: Precision, unit: Unit) -> Table {
         let shape = shape_of(precision);
         let (mut indexes, mut offsets) = (Vec::new(), Vec::new());
@@ -300,6 +309,7 @@ impl Table {
 }
 
 /// Returns the index of the bucket that contains `value`.
+#[inline]
 fn index(value: f64, schema: i32) -> i16 {
     // Zero has no logarithm, and is counted separately.
     if value == 0.0 { ZERO_BUCKET } else { (value.log2() * f64::from(schema).exp2()).ceil() as i16 }

@@ -71,18 +71,22 @@ impl GraphiteEncoder {
 with_quantiles!(GraphiteEncoder, ".p999");
 
 impl Encoder for GraphiteEncoder {
+    #[inline]
     fn content_type(&self) -> &str {
         Self::CONTENT_TYPE
     }
 
+    #[inline]
     fn prepare_for_push(&mut self) {
         self.previous_push.get_or_insert_with(|| Cursor::new(Tracked::Histograms));
     }
 
+    #[inline]
     fn has_independent_lines(&self) -> bool {
         true
     }
 
+    #[inline]
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
         snapshot.columns().request_hdr_buckets();
         let layout = &snapshot.columns().layout;
@@ -155,6 +159,7 @@ impl Encoder for GraphiteEncoder {
 }
 
 /// Writes the path of a series: `name;label=value`.
+#[inline]
 fn write_path(out: &mut Vec<u8>, series: SeriesName<'_>) {
     out.extend_from_slice(series.name.as_bytes());
     for (name, value) in series.non_empty_labels() {

@@ -86,6 +86,7 @@ impl InfluxEncoder {
 
     /// Sets whether histograms include a cumulative count field for each bound of their
     /// [`Buckets`](tachometer_engine::Buckets).
+    #[inline]
     pub fn with_buckets(mut self, buckets: bool) -> Self {
         self.writes_buckets = buckets;
         self.rows.invalidate();
@@ -96,18 +97,22 @@ impl InfluxEncoder {
 with_quantiles!(InfluxEncoder, "p999");
 
 impl Encoder for InfluxEncoder {
+    #[inline]
     fn content_type(&self) -> &str {
         Self::CONTENT_TYPE
     }
 
+    #[inline]
     fn prepare_for_push(&mut self) {
         self.previous_push.get_or_insert_with(|| Cursor::new(Tracked::Histograms));
     }
 
+    #[inline]
     fn has_independent_lines(&self) -> bool {
         true
     }
 
+    #[inline]
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
         snapshot.columns().request_hdr_buckets();
         let layout = &snapshot.columns().layout;
@@ -161,6 +166,7 @@ impl Encoder for InfluxEncoder {
 }
 
 /// Writes the start of a line: `measurement,tag=value `.
+#[inline]
 fn write_series_key(out: &mut Vec<u8>, series: SeriesName<'_>) {
     out.extend_from_slice(series.name.as_bytes());
     for (name, value) in series.non_empty_labels() {
@@ -173,6 +179,7 @@ fn write_series_key(out: &mut Vec<u8>, series: SeriesName<'_>) {
 }
 
 /// Writes a label value with the escapes and adjustments that [`InfluxEncoder`] describes.
+#[inline]
 fn write_tag_value(out: &mut Vec<u8>, value: &str) {
     let mut follows_backslash = false;
     for c in value.chars() {
@@ -194,6 +201,7 @@ fn write_tag_value(out: &mut Vec<u8>, value: &str) {
 
 /// Writes `value` as an integer, which has the suffix `i`, if it fits in an `i64`. Otherwise omits
 /// the suffix, which makes the value a float.
+#[inline]
 fn write_unsigned(out: &mut Vec<u8>, value: u64) {
     number::write_integer(out, value);
     if i64::try_from(value).is_ok() {
@@ -201,6 +209,7 @@ fn write_unsigned(out: &mut Vec<u8>, value: u64) {
     }
 }
 
+#[inline]
 fn write_statistic(out: &mut Vec<u8>, name: &str, value: Statistic) {
     if value.is_finite() {
         out.push(b',');
@@ -212,6 +221,7 @@ fn write_statistic(out: &mut Vec<u8>, name: &str, value: Statistic) {
 
 /// Writes the `value` field of a counter, up-down counter or gauge, whose raw value is `bits`.
 /// Returns `false` if the value is not finite, in which case the caller must discard the line.
+#[inline]
 fn write_scalar(out: &mut Vec<u8>, bits: u64, row: &Row) -> bool {
     out.extend_from_slice(b"value=");
     match row.kind {

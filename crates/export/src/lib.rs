@@ -10,6 +10,10 @@
 //! parse these formats also use this crate's public modules, as well as [`OtlpRequests`] and
 //! [`end_of_lines`]. The code that applies the configuration uses [`set_created_by_default`].
 
+// Most programs use one or two formats. Outside the text format and the formats that have a feature,
+// functions are therefore `#[inline]`, which compiles them only in a crate that uses them. One function
+// without the attribute would be compiled here, together with everything that it calls.
+
 #![warn(missing_docs)]
 
 mod cache;

@@ -75,6 +75,7 @@ struct Spans {
 impl NativeWriter {
     /// Writes the schema, the zero bucket, the spans of buckets and the deltas between their
     /// counts. The bucket width is doubled until there are at most `max_buckets` buckets.
+    #[inline]
     pub(crate) fn write(
         &mut self,
         out: &mut Vec<u8>,
@@ -133,6 +134,7 @@ impl Spans {
     }
 
     /// Returns the start and the end of each span.
+    #[inline]
     fn iter(&self) -> impl Iterator<Item = (i32, i32)> {
         self.gaps[..=self.len].windows(2).map(|pair| (pair[0].1, pair[1].0))
     }

@@ -79,11 +79,13 @@ static CREATED_BY_DEFAULT: AtomicBool = AtomicBool::new(true);
 
 /// Sets whether the OpenMetrics encoders that this process creates afterwards write `_created`
 /// lines.
+#[inline]
 pub fn set_created_by_default(enabled: bool) {
     CREATED_BY_DEFAULT.store(enabled, Ordering::Relaxed);
 }
 
 impl Default for OpenMetricsEncoder {
+    #[inline]
     fn default() -> Self {
         Self::new()
     }
@@ -95,6 +97,7 @@ impl OpenMetricsEncoder {
         "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
     /// Creates an encoder.
+    #[inline]
     pub fn new() -> Self {
         OpenMetricsEncoder {
             writes_created: CREATED_BY_DEFAULT.load(Ordering::Relaxed),
@@ -111,6 +114,7 @@ impl OpenMetricsEncoder {
     /// Prometheus uses these lines as start times if it runs with
     /// `--enable-feature=created-timestamp-zero-ingestion`. Otherwise, it stores each one as a
     /// separate series.
+    #[inline]
     pub fn created(mut self, enabled: bool) -> Self {
         self.writes_created = enabled;
         self.lines = Arc::default();
@@ -119,11 +123,13 @@ impl OpenMetricsEncoder {
 }
 
 impl Encoder for OpenMetricsEncoder {
+    #[inline]
     fn content_type(&self) -> &str {
         Self::CONTENT_TYPE
     }
 
     /// Takes about 12 ns per counter and per histogram line, and about 60 ns per exemplar.
+    #[inline]
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
         self.update(snapshot, &mut sink.meter)?;
         self.lines.write_all(snapshot, sink)?;
@@ -133,6 +139,7 @@ impl Encoder for OpenMetricsEncoder {
 }
 
 impl Resumable for OpenMetricsEncoder {
+    #[inline]
     fn begin(
         &mut self,
         snapshot: Arc<Snapshot>,
@@ -144,6 +151,7 @@ impl Resumable for OpenMetricsEncoder {
         Ok(Output::new(self.lines.clone(), snapshot, tail))
     }
 
+    #[inline]
     fn shrink(&mut self) -> bool {
         Lines::shrink(&mut self.lines)
     }
@@ -151,6 +159,7 @@ impl Resumable for OpenMetricsEncoder {
 
 impl OpenMetricsEncoder {
     /// Renders the template for `snapshot`, unless it is current.
+    #[inline]
     fn update(&mut self, snapshot: &Snapshot, meter: &mut Meter<'_>) -> io::Result<()> {
         let layout = &snapshot.columns().layout;
         if std::mem::replace(&mut self.layout_id, layout.id) != layout.id {
@@ -170,6 +179,7 @@ impl OpenMetricsEncoder {
         Ok(())
     }
 
+    #[inline]
     fn render(&mut self, layout: &Layout, meter: &mut Meter<'_>) -> io::Result<()> {
         let headers = Headers::choose(layout, &self.summaries, &self.invalid_families);
         self.rejected_header = headers.rejected;
@@ -197,6 +207,7 @@ impl OpenMetricsEncoder {
     }
 
     /// Writes what follows the families of the layout.
+    #[inline]
     fn write_tail(&self, out: &mut Vec<u8>, snapshot: &Snapshot) {
         if let Some(Header { name, kind }) = &self.rejected_header {
             write_rejected(
@@ -216,6 +227,7 @@ struct Renderer<'a, 'meter> {
 }
 
 impl Renderer<'_, '_> {
+    #[inline]
     fn render_scalars(
         &mut self,
         mut pattern: Pattern,
@@ -240,6 +252,7 @@ impl Renderer<'_, '_> {
         self.builder.push(pattern, samples.into_iter())
     }
 
+    #[inline]
     fn render_histograms(
         &mut self,
         mut pattern: Pattern,
@@ -255,6 +268,7 @@ impl Renderer<'_, '_> {
         Ok(())
     }
 
+    #[inline]
     fn render_summary(
         &mut self,
         mut pattern: Pattern,
@@ -288,6 +302,7 @@ impl Renderer<'_, '_> {
     }
 
     /// Renders a histogram family as three families of type `unknown`.
+    #[inline]
     fn render_histograms_as_unknown(
         &mut self,
         layout: &Layout,
@@ -307,6 +322,7 @@ impl Renderer<'_, '_> {
     }
 
     /// Adds the `_created` line, if such lines are enabled.
+    #[inline]
     fn push_created_line(&self, pattern: &mut Pattern, name: &str) {
         if self.writes_created {
             pattern.push_line(name, "_created", Value::StartTime);
@@ -316,10 +332,12 @@ impl Renderer<'_, '_> {
 
 /// Returns the name of `unit` if it is the last word of `name`, and not the only one. Parsers
 /// reject a family with any other unit.
+#[inline]
 pub(crate) fn unit_at_end(name: &str, unit: Unit) -> Option<&'static str> {
     unit.suffix().filter(|unit| name.strip_suffix(unit).is_some_and(|stem| stem.ends_with('_')))
 }
 
+#[inline]
 fn header_text(definition: &Definition, Header { name, kind }: &Header) -> Vec<u8> {
     let mut out = format!("# TYPE {name} {kind}\n").into_bytes();
     if let Some(unit) = unit_at_end(name, definition.unit) {
@@ -336,6 +354,7 @@ fn header_text(definition: &Definition, Header { name, kind }: &Header) -> Vec<u
 
 /// Returns the series of a state set, sorted by their labels other than the state. OpenMetrics
 /// requires the states of each set to be adjacent.
+#[inline]
 fn states_in_output_order(family: &FamilyLayout) -> Vec<&SeriesLayout> {
     let mut series: Vec<&SeriesLayout> = family.series.iter().collect();
     let state_label = &family.definition.name;

@@ -120,16 +120,19 @@ impl ProtobufEncoder {
     pub const CONTENT_TYPE: &'static str = "application/vnd.google.protobuf; proto=io.prometheus.client.MetricFamily; encoding=delimited";
 
     /// Creates an encoder.
+    #[inline]
     pub fn new() -> Self {
         ProtobufEncoder::default()
     }
 }
 
 impl Encoder for ProtobufEncoder {
+    #[inline]
     fn content_type(&self) -> &str {
         Self::CONTENT_TYPE
     }
 
+    #[inline]
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
         let layout = &snapshot.columns().layout;
         let ProtobufEncoder { template, summaries, family_lengths, cache, writer } = self;
@@ -211,12 +214,14 @@ impl Encoder for ProtobufEncoder {
 }
 
 /// Returns the capacity that the buffer of a histogram family may have after one more series.
+#[inline]
 fn next_capacity(out: &Vec<u8>) -> usize {
     const SERIES_BYTES: usize = 4096;
     if out.capacity() - out.len() < SERIES_BYTES { 2 * out.capacity() } else { out.capacity() }
 }
 
 /// Renders a scalar family with its length prefix.
+#[inline]
 fn render_scalar_family(template: &mut Template<Placeholder>, family: &FamilyLayout) {
     let Definition { kind, unit, .. } = *family.definition;
     let metric_type = if is_counter(kind) { metric_type::COUNTER } else { metric_type::GAUGE };
@@ -237,6 +242,7 @@ fn render_scalar_family(template: &mut Template<Placeholder>, family: &FamilyLay
 }
 
 /// Renders the header of a histogram family and the constant fields of each series.
+#[inline]
 fn render_histogram_family(
     template: &mut Template<Placeholder>,
     index: usize,
@@ -253,6 +259,7 @@ fn render_histogram_family(
 }
 
 /// Encodes the fields of a family other than its series.
+#[inline]
 fn family_header(definition: &Definition, metric_type: u64) -> Vec<u8> {
     let mut out = Vec::new();
     out.bytes(family::NAME, definition.name.as_bytes());
@@ -267,6 +274,7 @@ fn family_header(definition: &Definition, metric_type: u64) -> Vec<u8> {
     out
 }
 
+#[inline]
 fn write_labels(out: &mut Vec<u8>, labels: &Labels) {
     for (name, value) in labels.iter() {
         out.pair(metric::LABEL, name.as_bytes(), value.as_bytes());
@@ -274,6 +282,7 @@ fn write_labels(out: &mut Vec<u8>, labels: &Labels) {
 }
 
 /// Writes a scalar `Metric`. Its last eight bytes are the value.
+#[inline]
 fn write_scalar(
     out: &mut Vec<u8>,
     labels: &Labels,
@@ -297,6 +306,7 @@ fn write_scalar(
 }
 
 /// Writes a `Metric` with a `Summary`.
+#[inline]
 fn write_summary(out: &mut Vec<u8>, point: &SummaryPoint, snapshot: &Snapshot) {
     const COUNT: u32 = 1;
     const SUM: u32 = 2;
@@ -320,6 +330,7 @@ fn write_summary(out: &mut Vec<u8>, point: &SummaryPoint, snapshot: &Snapshot) {
 }
 
 /// Writes the start time of a series as the field `number`, if it has one.
+#[inline]
 fn write_start_time(out: &mut Vec<u8>, number: u32, start: Option<Duration>) {
     if let Some(start) = start {
         out.message(number, |out| write_timestamp(out, start));
@@ -327,6 +338,7 @@ fn write_start_time(out: &mut Vec<u8>, number: u32, start: Option<Duration>) {
 }
 
 /// Writes a `google.protobuf.Timestamp`: seconds (field 1) and nanoseconds (field 2).
+#[inline]
 fn write_timestamp(out: &mut Vec<u8>, time: Duration) {
     out.uint(1, time.as_secs());
     out.uint(2, time.subsec_nanos().into());
@@ -334,6 +346,7 @@ fn write_timestamp(out: &mut Vec<u8>, time: Duration) {
 
 /// Writes the family that counts updates through `static` handles that could not be registered, if
 /// there are any.
+#[inline]
 fn write_rejected(out: &mut Vec<u8>, snapshot: &Snapshot) {
     let Some(definition) = rejected::definition(snapshot) else { return };
     out.delimited_with_hint(0, |out| {

@@ -13,6 +13,7 @@ macro_rules! with_quantiles {
     ($encoder:ident, $name:literal) => {
         impl $encoder {
             /// Creates an encoder with the default settings.
+            #[inline]
             pub fn new() -> Self {
                 Self::default()
             }
@@ -23,6 +24,7 @@ macro_rules! with_quantiles {
             ///
             /// Returns an error if a quantile is outside the range 0 to 1 or is listed twice, or if
             /// there are more than [`MAX_QUANTILES`](crate::limits::MAX_QUANTILES).
+            #[inline]
             pub fn quantiles(mut self, quantiles: &[f64]) -> Result<Self, tachometer_engine::Error> {
                 self.quantiles = $crate::quantiles::Quantiles::new(quantiles)?;
                 Ok(self)
@@ -38,6 +40,7 @@ pub(crate) struct Quantiles(Vec<(f64, String)>);
 
 impl Default for Quantiles {
     /// p50, p90, p99 and p999.
+    #[inline]
     fn default() -> Self {
         Quantiles([0.5, 0.9, 0.99, 0.999].map(|q| (q, quantile_name(q))).to_vec())
     }
@@ -45,6 +48,7 @@ impl Default for Quantiles {
 
 impl Quantiles {
     /// Names the quantiles in `list`. Fails if there are too many, or one is invalid or repeated.
+    #[inline]
     pub(crate) fn new(list: &[f64]) -> Result<Self, Error> {
         let invalid = |reason| Err(Error::InvalidSetting { setting: "quantiles", reason });
         if list.len() > MAX_QUANTILES {
@@ -111,14 +115,17 @@ pub(crate) enum Statistic {
 }
 
 impl Statistic {
+    #[inline]
     pub(crate) fn count(count: u64) -> Statistic {
         Statistic::Fraction(count.into(), 1)
     }
 
+    #[inline]
     pub(crate) fn is_finite(self) -> bool {
         !matches!(self, Statistic::Float(value) if !value.is_finite())
     }
 
+    #[inline]
     pub(crate) fn write(self, out: &mut Vec<u8>) {
         match self {
             Statistic::Fraction(value, divisor) => number::write_decimal(out, value, divisor),
@@ -132,6 +139,7 @@ impl Statistic {
 
 /// Returns the name of a quantile, such as `p50`, `p05` or `p999`. The extremes are `p0` and
 /// `p100`.
+#[inline]
 fn quantile_name(q: f64) -> String {
     match q {
         0.0 => "p0".to_owned(),

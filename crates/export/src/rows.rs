@@ -42,18 +42,21 @@ pub(super) struct SeriesName<'a> {
 }
 
 impl<'a> SeriesName<'a> {
+    #[inline]
     fn new(definition: &'a Definition, labels: &'a Labels) -> Self {
         let Definition { kind, unit, name, .. } = definition;
         SeriesName { kind: *kind, unit: *unit, name, labels, collision: None }
     }
 
     /// Returns the FNV-1a hash of the name and labels, in hexadecimal.
+    #[inline]
     fn hash(self) -> String {
         let labels = self.labels.iter().flat_map(|(name, value)| [name.as_str(), value.as_str()]);
         tachometer_support::input::text::fingerprint(std::iter::once(self.name).chain(labels))
     }
 
     /// Returns the labels to render, including the [`COLLISION`] label if there is one.
+    #[inline]
     pub(super) fn labels(self) -> impl Iterator<Item = (&'a str, &'a str)> {
         let labels = self.labels.iter().map(|(name, value)| (name.as_str(), value.as_str()));
         // The hash replaces any `collision` label that the series already has. That loses nothing,
@@ -63,12 +66,14 @@ impl<'a> SeriesName<'a> {
     }
 
     /// Like [`SeriesName::labels`], but skips empty values, which some formats forbid.
+    #[inline]
     pub(super) fn non_empty_labels(self) -> impl Iterator<Item = (&'a str, &'a str)> {
         self.labels().filter(|(_, value)| !value.is_empty())
     }
 
     /// Returns `name` unless it is `reserved`. Otherwise appends underscores until it differs from
     /// every label name of the series.
+    #[inline]
     pub(super) fn unreserved_name(self, name: &str, reserved: &[&str]) -> String {
         let mut candidate = name.to_owned();
         if reserved.contains(&name) {

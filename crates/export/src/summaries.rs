@@ -65,6 +65,7 @@ pub(crate) enum Role {
 }
 
 impl Summaries {
+    #[inline]
     pub(crate) fn from_layout(layout: &Layout) -> Summaries {
         let mut summaries = Summaries::default();
         let families = &layout.families;
@@ -81,6 +82,7 @@ impl Summaries {
         summaries
     }
 
+    #[inline]
     pub(crate) fn heap_bytes(&self) -> usize {
         let point_bytes = |point: &SummaryPoint| {
             size_of::<SummaryPoint>() + point.quantiles.capacity() * size_of::<(f64, Scalar)>()
@@ -89,6 +91,7 @@ impl Summaries {
     }
 
     /// Returns the role of the family with this index.
+    #[inline]
     pub(crate) fn role(&self, family: usize) -> Role {
         match self.members.get(&family) {
             None => Role::Independent,
@@ -100,6 +103,7 @@ impl Summaries {
 
 /// Returns the indexes of the families with the sums and the counts of `family`, if it is a
 /// summary. `families` is sorted by name.
+#[inline]
 pub(crate) fn find_sum_and_count(
     families: &[FamilyLayout],
     family: &FamilyLayout,
@@ -117,6 +121,7 @@ pub(crate) fn find_sum_and_count(
 
 /// Returns `series` with its `quantile` label in the form of a bucket's bound, such as `1.0` for
 /// `1`, if it is of a summary. Prometheus stores a quantile that it scrapes in that form.
+#[inline]
 pub(crate) fn with_canonical_quantile(kind: Kind, series: &SeriesLayout) -> Cow<'_, SeriesLayout> {
     if kind == Kind::Summary
         && let Some(text) = series.labels.get(QUANTILE)
@@ -133,6 +138,7 @@ pub(crate) fn with_canonical_quantile(kind: Kind, series: &SeriesLayout) -> Cow<
 }
 
 /// Groups the series by label set. Returns `None` if they do not form a valid summary.
+#[inline]
 fn group_points(
     quantiles: &FamilyLayout,
     sums: &FamilyLayout,
@@ -169,11 +175,13 @@ fn group_points(
 }
 
 impl SummaryPoint {
+    #[inline]
     pub(crate) fn labels(&self) -> &Labels {
         &self.count.series.labels
     }
 
     /// The number of observations, for formats in which it is an integer.
+    #[inline]
     pub(crate) fn count(&self, snapshot: &Snapshot) -> u64 {
         match self.count.kind {
             Kind::Counter => snapshot.columns().scalars[self.count.series.value_index],
@@ -183,12 +191,14 @@ impl SummaryPoint {
 }
 
 impl Scalar {
+    #[inline]
     fn new(family: &FamilyLayout, series: &SeriesLayout) -> Scalar {
         let Definition { kind, unit, .. } = *family.definition;
         Scalar { series: series.clone(), kind, unit }
     }
 
     /// The value, in the exported unit.
+    #[inline]
     pub(crate) fn value(&self, snapshot: &Snapshot) -> f64 {
         exported_value(snapshot.columns().scalars[self.series.value_index], self.kind, self.unit)
     }

@@ -10,7 +10,7 @@ use super::Listener;
 #[cfg(feature = "promql")]
 use super::api::QueryConfig;
 use super::config::{Config, is_plain_path};
-use super::formats::{FormatEncoder, OPENMETRICS};
+use super::formats::FormatEncoder;
 use super::network::Network;
 #[cfg(feature = "tls")]
 use std::path::Path;
@@ -19,7 +19,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::naming::{check_label_name, check_pattern};
 use tachometer_engine::{Error, Kind};
-use tachometer_export::{Encoder, OpenMetricsEncoder};
+use tachometer_export::Encoder;
 use tachometer_net::secret::{Credential, Secret, encode_basic_credentials};
 
 /// A builder for a [`Listener`]. Requires the `http` feature.
@@ -83,9 +83,7 @@ impl ListenerBuilder {
     /// `--enable-feature=created-timestamp-zero-ingestion`. Turn them off if your server does not
     /// use that flag.
     pub fn created(mut self, enabled: bool) -> Self {
-        let encoder = move || Box::new(OpenMetricsEncoder::new().created(enabled));
-        let result =
-            self.config.formats.add(OPENMETRICS, move || FormatEncoder::Resumable(encoder()));
+        let result = self.config.formats.set_created(enabled);
         self.keep_first_error(result)
     }
 

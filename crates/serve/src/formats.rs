@@ -9,7 +9,7 @@ use tachometer_export::scrape::Resumable;
 use tachometer_export::{CsvEncoder, Encoder, OpenMetricsEncoder, ProtobufEncoder, TextEncoder};
 
 /// The media type of the built-in OpenMetrics format.
-pub(super) const OPENMETRICS: &str = "application/openmetrics-text; version=1.0.0";
+const OPENMETRICS: &str = "application/openmetrics-text; version=1.0.0";
 
 /// The encoder of a format.
 pub(super) enum FormatEncoder {
@@ -94,6 +94,13 @@ impl Formats {
             None => self.0.push(format),
         }
         Ok(())
+    }
+
+    /// Sets whether OpenMetrics has `_created` lines. The encoder is compiled in each module that
+    /// creates one, so only this module does.
+    pub(super) fn set_created(&mut self, enabled: bool) -> Result<(), Error> {
+        let encoder = move || Box::new(OpenMetricsEncoder::new().created(enabled));
+        self.add(OPENMETRICS, move || FormatEncoder::Resumable(encoder()))
     }
 
     /// Returns the index of the format that a client with this `Accept` header prefers.

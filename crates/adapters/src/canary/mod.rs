@@ -138,6 +138,7 @@ impl CanaryBuilder {
 }
 
 /// Begins a turn after each `interval`. Turns that a paused process has missed are not made up for.
+#[inline]
 fn keep_time(timer: &Mailbox, turns: &Mailbox<Option<Turns>>, interval: Duration) {
     while !timer.is_stopping() {
         let now = Instant::now();
@@ -150,6 +151,7 @@ fn keep_time(timer: &Mailbox, turns: &Mailbox<Option<Turns>>, interval: Duration
 }
 
 /// Makes each attempt that a turn opens, until the canary stops.
+#[inline]
 fn make_attempts(
     turns: &Mailbox<Option<Turns>>,
     name: &str,

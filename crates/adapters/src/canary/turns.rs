@@ -1,5 +1,7 @@
 //! Counts the turns of a canary. A turn opens an attempt, unless one is still open.
 
+// The functions are `#[inline]` so that only a crate that starts a canary compiles them.
+
 use super::latency::Latency;
 use std::sync::Arc;
 use std::time::Instant;
@@ -19,6 +21,7 @@ pub(super) struct Turns {
 }
 
 impl Turns {
+    #[inline]
     pub(super) fn register(
         registry: &Registry,
         name: &str,
@@ -36,11 +39,13 @@ impl Turns {
         })
     }
 
+    #[inline]
     pub(super) fn is_idle(&self) -> bool {
         self.open_since.is_none()
     }
 
     /// Begins a turn.
+    #[inline]
     pub(super) fn begin(&mut self, now: Instant) {
         match self.open_since {
             None => self.open_since = Some(now),
@@ -49,6 +54,7 @@ impl Turns {
         }
     }
 
+    #[inline]
     pub(super) fn end_attempt(&mut self, now: Instant, is_served: bool) {
         let Some(start) = self.open_since.take() else { return };
         if !is_served {

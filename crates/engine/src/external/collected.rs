@@ -59,6 +59,7 @@ pub struct Collected {
 
 impl Collected {
     /// Creates an empty set of series in `registry`. The set does not keep the registry alive.
+    #[inline]
     pub fn new(registry: &Registry) -> Collected {
         Collected { table: Table::new(registry, Origin::Collected), omits_repeated_suffixes: false }
     }
@@ -68,6 +69,7 @@ impl Collected {
     ///
     /// If this is called from a [`Registry::before_snapshots`] callback, the values appear in the
     /// snapshot that is being taken. A [`Sweep`](crate::adapter::Sweep) must not call this method.
+    #[inline]
     pub fn update(&mut self, families: &[CollectedFamily]) -> Vec<Refusal> {
         self.table.update(|update| {
             for family in families {
@@ -79,6 +81,7 @@ impl Collected {
 
 impl CollectedFamily {
     /// Sets all series of this metric in `update`.
+    #[inline]
     fn write_to(&self, update: &mut Update<'_>, omits_repeated_suffixes: bool) {
         let histogram_definition =
             if update.is_split(&self.name) { None } else { self.histogram_definition() };
@@ -137,6 +140,7 @@ impl CollectedFamily {
     /// Returns the definition of a float histogram that can hold all series of this metric. Returns
     /// `None` unless all series are histograms with the same valid bounds, and with cumulative
     /// counts that never decrease.
+    #[inline]
     fn histogram_definition(&self) -> Option<Definition> {
         let (_, CollectedValue::Histogram { buckets, .. }) = self.series.first()? else {
             return None;
@@ -154,11 +158,13 @@ impl CollectedFamily {
         are_all_compatible.then(|| explicit_definition(&self.name, self.help(), &bounds))
     }
 
+    #[inline]
     fn definition(&self, suffix: &str, kind: Kind) -> Definition {
         Definition::new(&format!("{}{suffix}", self.name), self.help(), kind, Unit::None)
     }
 
     /// The help text, truncated to the limit.
+    #[inline]
     fn help(&self) -> &str {
         truncate(&self.help, MAX_HELP_BYTES)
     }

@@ -15,11 +15,13 @@ pub struct SeriesKey<'a> {
 
 impl<'a> SeriesKey<'a> {
     /// Returns the key of a series that is not part of a histogram or summary.
+    #[inline]
     pub const fn new(name: &'a str, labels: &'a [(String, String)]) -> Self {
         SeriesKey { name, suffix: "", labels, bound: None }
     }
 
     /// Replaces the contents of `bytes` with an encoding of this key, for use as a map key.
+    #[inline]
     pub(super) fn encode_into(&self, bytes: &mut Vec<u8>) {
         // Neither separator occurs in UTF-8.
         const TEXT_SEPARATOR: u8 = 0xff;

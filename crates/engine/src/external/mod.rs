@@ -4,6 +4,8 @@
 //! started, ended or been reset. [`Collected`] fills a table from whole metric families, and a
 //! [`Publisher`] lets threads share one.
 
+// The functions are `#[inline]` so that only a crate that publishes such values compiles them.
+
 mod collected;
 mod key;
 mod publisher;

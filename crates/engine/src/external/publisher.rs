@@ -28,6 +28,7 @@ struct State {
 
 impl Publisher {
     /// Creates a publisher that holds a weak reference to `registry`.
+    #[inline]
     pub fn new(registry: &Registry) -> Publisher {
         let mut collected = Collected::new(registry);
         collected.table.resumes_omitted = true;
@@ -35,10 +36,12 @@ impl Publisher {
     }
 
     /// Like [`Publisher::new`], for a caller that omits a series only when it has ended.
+    #[inline]
     pub(crate) fn without_gaps(registry: &Registry) -> Publisher {
         Publisher::of(Collected::new(registry), registry)
     }
 
+    #[inline]
     fn of(collected: Collected, registry: &Registry) -> Publisher {
         let state = ForkLock::new(State { collected, refusal_condition: None, is_closed: false });
         Publisher { registry: registry.downgrade(), state }
@@ -56,6 +59,7 @@ impl Publisher {
 
     /// Replaces all series by those of `families`. A counter or histogram that was omitted for a
     /// while resumes, unless its value has fallen.
+    #[inline]
     pub fn publish(&self, families: &[CollectedFamily]) {
         let outcome = self.with_state(|registry, State { collected, refusal_condition, .. }| {
             // A series that an earlier reading lacked may still have been counting then.
@@ -86,11 +90,13 @@ impl Publisher {
     /// Removes all series, for use when their values cannot be read. The next
     /// [`publish`](Publisher::publish) resumes the counters and histograms, so that their earlier
     /// values are not counted again.
+    #[inline]
     pub fn interrupt(&self) {
         self.with_state(|_, state| state.collected.table.interrupt(|_| ()));
     }
 
     /// Ends all series. Afterwards, no method of this publisher has any effect.
+    #[inline]
     pub fn close(&self) {
         self.with_state(|_, state| {
             state.collected.table.end();
@@ -102,6 +108,7 @@ impl Publisher {
 /// Returns `true` if `name` belongs to a standard process metric. Several libraries in one
 /// program may export these, and one copy is enough, so omitting a duplicate does not degrade
 /// monitoring.
+#[inline]
 pub fn is_process_metric(name: &str) -> bool {
     name.starts_with("process_")
 }

@@ -13,6 +13,7 @@ use tachometer_model::snapshot::histogram::parts::{Parts, Sums};
 /// Returns a histogram in the unit of `target` from untrusted pairs of an upper bound and a
 /// cumulative count. Bounds that do not ascend are skipped, and the counts are made to agree with
 /// `count`.
+#[inline]
 pub(super) fn from_buckets(
     buckets: &[(f64, f64)],
     count: f64,
@@ -36,6 +37,7 @@ pub(super) fn from_buckets(
 
 /// Converts `histogram` to the bucket layout of the metric `target`. Returns `None` if the
 /// conversion is unnecessary or impossible. `last` is the previous result for the same series.
+#[inline]
 pub(super) fn reshape(
     histogram: &HistogramSnapshot,
     target: &Definition,
@@ -63,6 +65,7 @@ pub(super) fn reshape(
 
 /// Converts a histogram with explicit bounds to the HDR buckets of `target`. `last` is the previous
 /// result for the same series.
+#[inline]
 fn to_hdr(
     histogram: &HistogramSnapshot,
     target: &Definition,

@@ -108,6 +108,7 @@ pub(super) struct InterruptedSeries {
 impl Entry {
     /// Returns the state from which a later series can resume, or `None` if this series is not
     /// cumulative. The registry must have removed or ended the series.
+    #[inline]
     pub(super) fn to_interrupted(&self, values: &Values) -> Option<InterruptedSeries> {
         let Entry { kind, reported, total, store_index, update_number, .. } = *self;
         if total.is_none() && matches!(store_index, StoreIndex::Scalar(_)) {
@@ -136,6 +137,7 @@ impl Entry {
 
 impl Table {
     /// Creates an empty table in `registry`. The table does not keep the registry alive.
+    #[inline]
     pub fn new(registry: &Registry, origin: Origin) -> Table {
         Table {
             registry: registry.downgrade(),
@@ -182,6 +184,7 @@ impl Table {
     }
 
     /// Forgets the interrupted series that can no longer resume after a successful update.
+    #[inline]
     fn forget_absent_series(&mut self) {
         if !self.resumes_omitted {
             self.interrupted = ByKey::default();
@@ -217,16 +220,19 @@ impl Table {
     }
 
     /// Returns the number of series.
+    #[inline]
     pub fn len(&self) -> usize {
         self.series.len()
     }
 
     /// Returns `true` if there are no series.
+    #[inline]
     pub fn is_empty(&self) -> bool {
         self.series.is_empty()
     }
 
     /// Returns `true` if the last update has set this series, and the registry has accepted it.
+    #[inline]
     pub fn contains(&self, key: SeriesKey<'_>) -> bool {
         let mut bytes = Vec::new();
         key.encode_into(&mut bytes);
@@ -235,6 +241,7 @@ impl Table {
 
     /// Gives the registry `values`, the observations from which the quantile series `key` is
     /// computed. Call this just before the series [ends](Table::end).
+    #[inline]
     pub(crate) fn keep_quantile_values(&self, key: SeriesKey<'_>, values: FinalQuantile) {
         let mut bytes = Vec::new();
         key.encode_into(&mut bytes);
@@ -246,6 +253,7 @@ impl Table {
         }
     }
 
+    #[inline]
     fn run_update(&mut self, fill: &dyn Fn(&mut Update<'_>)) -> Vec<Refusal> {
         let mut update = Update::begin(self);
         fill(&mut update);
@@ -254,6 +262,7 @@ impl Table {
 
     /// Ends all series. The next snapshot is the last to include them, and the table must not be
     /// updated again.
+    #[inline]
     pub(crate) fn end(&mut self) {
         let handles: Vec<_> = self.series.drain().filter_map(|(_, entry)| entry.handle).collect();
         if let Some(registry) = self.registry.upgrade() {
@@ -262,6 +271,7 @@ impl Table {
     }
 
     /// Removes all series at once, even if no snapshot has included their values.
+    #[inline]
     pub(crate) fn discard(&mut self) {
         let mut handles = Vec::new();
         for entry in std::mem::take(&mut self.series).into_values() {
@@ -276,6 +286,7 @@ impl Table {
     }
 
     /// Makes `store_index` available to a new series.
+    #[inline]
     pub(super) fn free(&mut self, store_index: StoreIndex) {
         match store_index {
             StoreIndex::Scalar(index) => self.free_scalars.push(index),
@@ -285,6 +296,7 @@ impl Table {
 }
 
 impl Drop for Table {
+    #[inline]
     fn drop(&mut self) {
         self.discard();
     }

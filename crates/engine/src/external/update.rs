@@ -46,6 +46,7 @@ struct PendingSeries {
 }
 
 impl<'a> Update<'a> {
+    #[inline]
     pub(super) fn begin(table: &'a mut Table) -> Self {
         table.update_number += 1;
         let values = Values::clone(&table.published.values());
@@ -89,6 +90,7 @@ impl<'a> Update<'a> {
     }
 
     /// Returns the definition of the metric `name`, if the registry has that metric.
+    #[inline]
     pub fn definition_of(&self, name: &str) -> Option<Arc<Definition>> {
         self.table.registry.upgrade()?.definition_of(name)
     }
@@ -96,6 +98,7 @@ impl<'a> Update<'a> {
     /// Continues the series `key` with `value`, or replaces it with a new series.
     /// `is_counted_from_zero` is whether its values were counted in this process, and have not been
     /// exported in another form.
+    #[inline]
     fn set_series(
         &mut self,
         key: SeriesKey<'_>,
@@ -180,6 +183,7 @@ impl<'a> Update<'a> {
     }
 
     /// Stores `value` at an unused index.
+    #[inline]
     fn store(&mut self, value: ExternalValue<'_>) -> StoreIndex {
         fn store<T>(free_indices: &mut Vec<usize>, values: &mut Vec<T>, value: T) -> usize {
             let Some(index) = free_indices.pop() else {
@@ -208,6 +212,7 @@ impl<'a> Update<'a> {
     }
 
     /// Publishes the values, and returns the refused series.
+    #[inline]
     pub(super) fn finish(self) -> Vec<Refusal> {
         let Update { table, values, added, mut removed, mut refusals, .. } = self;
         let update_number = table.update_number;
@@ -265,6 +270,7 @@ impl<'a> Update<'a> {
     }
 }
 
+#[inline]
 fn duplicate_refusal(definition: Definition) -> Refusal {
     let existing = "a series with the same labels in the same input".to_owned();
     let error = Error::Conflict { existing, refused: definition.to_string() };

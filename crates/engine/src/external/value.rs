@@ -35,6 +35,7 @@ pub enum ExternalValue<'a> {
 pub(super) struct ReportedBuckets(u32);
 
 impl ReportedBuckets {
+    #[inline]
     pub(super) fn of(value: ExternalValue<'_>) -> ReportedBuckets {
         let ExternalValue::Histogram(histogram) = value else { return ReportedBuckets::default() };
         let state = foldhash::fast::FixedState::default();
@@ -52,6 +53,7 @@ pub(super) type Reading<'a> = (ExternalValue<'a>, ReportedBuckets);
 
 /// Whether the buckets of a histogram cannot be compared with those of its previous value. Only its
 /// count then shows whether it was reset.
+#[inline]
 pub(super) fn has_other_buckets(
     (current, reported): (&HistogramSnapshot, ReportedBuckets),
     (previous, reported_before): (&HistogramSnapshot, ReportedBuckets),
@@ -67,6 +69,7 @@ pub(super) fn has_other_buckets(
 
 impl ExternalValue<'_> {
     /// For a cumulative scalar, returns the number that decreases only when the series is reset.
+    #[inline]
     pub(super) fn total(self, kind: Kind) -> Option<f64> {
         match self {
             ExternalValue::Number(value) if is_counter(kind) => Some(value),
@@ -75,6 +78,7 @@ impl ExternalValue<'_> {
         }
     }
 
+    #[inline]
     fn number(self) -> Option<f64> {
         match self {
             ExternalValue::Number(value) | ExternalValue::ScrapeTime(value) => Some(value),
@@ -83,6 +87,7 @@ impl ExternalValue<'_> {
         }
     }
 
+    #[inline]
     pub(super) fn role(self) -> Role {
         match self {
             ExternalValue::SummarySum { .. } => Role::SummarySum,
@@ -91,6 +96,7 @@ impl ExternalValue<'_> {
         }
     }
 
+    #[inline]
     pub(super) fn is_zero(self, kind: Kind) -> bool {
         match self {
             ExternalValue::Histogram(histogram) => histogram.count() == 0,
@@ -100,6 +106,7 @@ impl ExternalValue<'_> {
 
     /// Returns the start of a series that returns with this value, or `None` if the interrupted
     /// series `last` says nothing about it.
+    #[inline]
     pub(super) fn start_after(
         self,
         kind: Kind,
@@ -126,6 +133,7 @@ impl ExternalValue<'_> {
 impl Entry {
     /// Stores the next value of the series. Returns `false` and changes nothing if a new series
     /// must replace it.
+    #[inline]
     pub(super) fn try_continue(
         &mut self,
         kind: Kind,
@@ -174,6 +182,7 @@ impl Entry {
 
 /// Whether a scalar with the [total](ExternalValue::total) `current` continues a series whose total
 /// was `previous`.
+#[inline]
 fn continues(current: Option<f64>, previous: Option<f64>) -> bool {
     let has_decreased = current < previous;
     current.is_some() == previous.is_some() && !has_decreased

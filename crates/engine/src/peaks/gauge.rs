@@ -113,6 +113,7 @@ impl PeakGauge {
 }
 
 impl Sweep for Tracker {
+    #[inline]
     fn sweep(&self, context: &SweepContext<'_>) {
         let Window { last_value, negated_min, max } = &mut *self.window.lock();
         let value = f64::from_bits(self.value.load(Relaxed));
@@ -136,6 +137,7 @@ impl Sweep for Tracker {
 }
 
 impl ResetInChild for Tracker {
+    #[inline]
     fn reset_in_child(&self) {
         self.value.store(0, Relaxed);
         let Window { last_value, negated_min, max } = &mut *self.window.lock();
@@ -151,6 +153,7 @@ impl MetricBuilder<'_> {
     /// # Errors
     /// Returns the errors of [`MetricBuilder::counter`], or an error if one of its three series is
     /// already registered. To share the gauge, clone it.
+    #[inline]
     pub fn peak_gauge(self) -> Result<PeakGauge, Error> {
         let private_registry = Registry::new();
         let values =

@@ -64,6 +64,7 @@ struct ExportedTracker {
 }
 
 impl ExportedTracker {
+    #[inline]
     fn update_gauges(&self) {
         let reading = self.operations.0.read();
         let capacity = self.operations.0.capacity();
@@ -101,6 +102,7 @@ impl Operations {
     ///
     /// # Errors
     /// See [`MetricBuilder::gauge`](crate::MetricBuilder::gauge).
+    #[inline]
     pub fn register(
         registry: &Registry,
         name: &str,

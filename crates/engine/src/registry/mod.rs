@@ -280,6 +280,7 @@ pub(crate) fn declare_once(
 
 /// Returns the names of all registered metrics and the names that their samples use, such as
 /// `size_bucket`. This includes families that have no series yet.
+#[inline]
 pub fn registered_names(registry: &Registry) -> Vec<String> {
     // Lock the registry separately for each family, so that registrations do not wait for long.
     let definition_after = |last: Option<&Arc<Definition>>| {

@@ -68,6 +68,7 @@ pub(crate) struct SlowestTables(Vec<Arc<SlowestTable>>);
 
 /// Adds operations that another process timed to the next snapshot of `registry`. Like the
 /// registry's own, only the [`SLOWEST_OPERATIONS`] slowest of each metric are kept.
+#[inline]
 pub fn add_slow_operations(registry: &Registry, operations: Vec<SlowOperation>) {
     registry.inner.with_tables(|tables| {
         let all = &mut tables.external_operations;

@@ -55,6 +55,7 @@ struct Config {
 }
 
 impl Config {
+    #[inline]
     fn rank(&self) -> Rank {
         if self.like_exporter { Rank::Lower } else { Rank::Nearest }
     }
@@ -107,6 +108,7 @@ pub(super) struct SharedState {
 }
 
 impl SharedState {
+    #[inline]
     pub(super) fn record(&self, value: f64, n: u64) {
         let add = |sum| Some((f64::from_bits(sum) + value * n as f64).to_bits());
         let _ = self.sum.fetch_update(SeqCst, SeqCst, add);
@@ -124,6 +126,7 @@ impl Summaries {
     ///
     /// # Errors
     /// The name is invalid, or the metric is registered with other settings.
+    #[inline]
     pub fn register(
         registry: &Registry,
         name: &str,
@@ -171,6 +174,7 @@ impl Summaries {
     }
 
     /// Locks the state. The first call in a forked child discards what the parent has collected.
+    #[inline]
     fn lock_state(&self) -> BusyMutexGuard<'_, State> {
         let mut state = self.state.lock();
         if std::mem::take(&mut state.is_inherited) {
@@ -190,6 +194,7 @@ impl Summaries {
     ///
     /// # Errors
     /// A label is invalid, or another metric has the name.
+    #[inline]
     pub fn series(
         &self,
         labels: LabelPairs,
@@ -238,6 +243,7 @@ impl Summaries {
 
     /// Updates and publishes all series, and drops the expired series that have no handles. Called
     /// before each snapshot.
+    #[inline]
     fn collect(&self) {
         let now = self.time.get();
         let error = {
@@ -258,6 +264,7 @@ impl Summaries {
     }
 
     /// Brings the value of `series` up to date, and returns whether it has changed.
+    #[inline]
     fn update(&self, series: &mut Series, now: Option<Duration>) -> bool {
         let shared = &*series.shared;
         // Before the first snapshot, `now` is `None`. Leave the flag set in that case, so that the
@@ -289,6 +296,7 @@ impl Summaries {
         has_changed
     }
 
+    #[inline]
     fn compute_value(&self, series: &Series) -> CollectedValue {
         let requested = &self.config.settings.quantiles;
         let bucket_bits = series.shared.sketch.bucket_bits;
@@ -301,6 +309,7 @@ impl Summaries {
 
     /// Publishes all series. Returns the first error if a series was refused. Publishing is then
     /// retried before the next snapshot.
+    #[inline]
     fn publish(&self, state: &mut State) -> Option<Error> {
         let error = state.collected.update(&[self.to_collected(&state.series)]).into_iter().next();
         let error = error.map(|refusal| refusal.error);
@@ -308,6 +317,7 @@ impl Summaries {
         error
     }
 
+    #[inline]
     fn to_collected(&self, all: &BTreeMap<LabelPairs, Series>) -> CollectedFamily {
         let to_exported = |(labels, series): (&LabelPairs, &Series)| {
             series.value.clone().map(|value| (labels.clone(), value))
@@ -318,6 +328,7 @@ impl Summaries {
 }
 
 impl ResetInChild for Summaries {
+    #[inline]
     fn reset_in_child(&self) {
         let mut state = self.state.lock();
         state.is_inherited = true;
@@ -329,6 +340,7 @@ impl ResetInChild for Summaries {
 }
 
 /// Describes a summary for an error message.
+#[inline]
 fn describe(name: &str, Config { settings, like_exporter, expire_after }: &Config) -> String {
     let mut text = format!("summary {name:?} with {settings:?}");
     if *like_exporter {
@@ -342,6 +354,7 @@ fn describe(name: &str, Config { settings, like_exporter, expire_after }: &Confi
 
 /// Publishes the final values and ends the series. This runs when the scope is unregistered.
 impl Drop for Summaries {
+    #[inline]
     fn drop(&mut self) {
         let State { series, collected, .. } = &mut *self.lock_state();
         for series in series.values_mut() {
@@ -365,6 +378,7 @@ impl Drop for Summaries {
 }
 
 impl SnapshotTime {
+    #[inline]
     fn get(&self) -> Option<Duration> {
         // Relaxed: the timestamp does not synchronize any other data.
         Some(self.0.load(Relaxed)).filter(|now| *now != NEVER).map(Duration::from_nanos)
@@ -372,6 +386,7 @@ impl SnapshotTime {
 }
 
 impl Sweep for SnapshotTime {
+    #[inline]
     fn sweep(&self, context: &SweepContext<'_>) {
         // Relaxed: see `SnapshotTime::get`.
         self.0.store(context.now.as_nanos() as u64, Relaxed);

@@ -1,5 +1,7 @@
 //! Summaries: quantiles over a sliding window, exported as `{quantile="…"}` series.
 
+// Registering and publishing are `#[inline]` so that only a crate that has summaries compiles them.
+
 pub(crate) mod family;
 
 use crate::{Error, Registry};
@@ -117,6 +119,7 @@ impl Registry {
     /// # Errors
     /// Returns an error if the name or a setting is invalid, or if the name is already registered
     /// with a different definition.
+    #[inline]
     pub fn summary(
         &self,
         name: &str,

@@ -28,11 +28,13 @@ pub(super) const UNKNOWN: &str = "unknown";
 pub(super) const HISTOGRAM_SUFFIXES: [&str; 3] = ["_bucket", "_count", "_sum"];
 
 impl Header {
+    #[inline]
     pub(super) fn new(name: &str, kind: &'static str) -> Header {
         Header { name: name.to_owned(), kind }
     }
 
     /// Returns the header of a family that is not part of a summary, ignoring name conflicts.
+    #[inline]
     fn preferred(definition: &Definition) -> Header {
         let name = definition.name.as_str();
         let name_without = |suffix| name.strip_suffix(suffix).filter(|stem| !stem.is_empty());
@@ -50,6 +52,7 @@ impl Header {
 
     /// Reserves the names that the type needs in addition to the sample names. Returns `false` if
     /// any of those names is already in `used_names`.
+    #[inline]
     fn try_reserve_names(&self, definition_name: &str, used_names: &mut HashSet<String>) -> bool {
         let suffixes: &[&str] = match self.kind {
             "counter" | "histogram" => &["", "_created"],
@@ -69,6 +72,7 @@ impl Header {
 
 /// Returns the scraped metric that has the name of these samples of `histogram`, because its sources
 /// export no buckets. OpenMetrics allows no such series in a histogram.
+#[inline]
 pub(super) fn totals_beside<'a>(
     layout: &'a Layout,
     histogram: &str,
@@ -77,6 +81,7 @@ pub(super) fn totals_beside<'a>(
     layout.family(&format!("{histogram}{suffix}")).filter(|family| !is_histogram_family(family))
 }
 
+#[inline]
 fn is_histogram_family(family: &FamilyLayout) -> bool {
     is_histogram(family.definition.kind)
 }
@@ -95,6 +100,7 @@ pub(super) struct Headers {
 impl Headers {
     /// Chooses the headers for `layout`. `invalid_families` lists, in ascending order, the families
     /// whose values are invalid for their type.
+    #[inline]
     pub(super) fn choose(
         layout: &Layout,
         summaries: &Summaries,

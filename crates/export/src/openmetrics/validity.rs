@@ -15,6 +15,7 @@ use tachometer_engine::{Kind, Snapshot};
 
 /// Returns the indices of the families with invalid values, in ascending order. `summaries` must
 /// match the snapshot's layout.
+#[inline]
 pub(super) fn invalid_families(
     snapshot: &Snapshot,
     summaries: &Summaries,

@@ -71,6 +71,7 @@ impl Buckets {
     }
 }
 
+#[inline]
 fn is_occupied(count: &u64) -> bool {
     *count > 0
 }
@@ -93,6 +94,7 @@ pub(super) fn occupied_ends<'a>(
 /// `interval_extremes` holds the exact minimum and maximum since the engine's previous snapshot.
 /// Each is used if it lies in the corresponding end bucket. Otherwise, the result is that bucket's
 /// outer bound, clamped to the all-time minimum or maximum of `current`, the cumulative histogram.
+#[inline]
 pub(super) fn delta_extremes(
     ends: Option<(HdrBucket, HdrBucket)>,
     current: &HistogramSnapshot,
@@ -154,6 +156,7 @@ impl Table {
             .unwrap_or_else(|| table(SCALE_COUNT - 1))
     }
 
+    #[inline]
     fn new(precision: Precision, unit: Unit, shift: i32) -> Table {
         let prometheus_indexes = exponential::indexes(precision, unit);
         let mut indexes: Vec<i32> =
@@ -169,12 +172,14 @@ impl Table {
     }
 
     /// Returns the number of buckets that the ordinals `low..=high` span.
+    #[inline]
     fn bucket_count(&self, low: usize, high: usize) -> usize {
         (self.indexes[high] - self.indexes[low]) as usize + 1
     }
 
     /// Adds the HDR buckets within `ordinals` to `buckets`. `base` is the ordinal of
     /// `hdr_counts[0]`.
+    #[inline]
     fn add(&self, buckets: &mut Buckets, hdr_counts: &[u64], base: usize, ordinals: Range<usize>) {
         let mut start = ordinals.start.max(base);
         let end = ordinals.end.min(base + hdr_counts.len());

@@ -45,6 +45,7 @@ pub(super) struct EndMarkers {
 
 impl EndMarkers {
     /// Creates the markers for the series that have ended since the earlier snapshot of `diff`.
+    #[inline]
     pub(super) fn from_diff(diff: Diff<'_>, settings: &Settings) -> EndMarkers {
         let ended = diff.ended().iter().filter(|ended| !ended.is_replaced);
         let ended: Vec<Position> = ended.map(|ended| ended.position).collect();
@@ -97,16 +98,19 @@ impl EndMarkers {
         markers
     }
 
+    #[inline]
     pub(super) fn is_empty(&self) -> bool {
         self.metrics.is_empty() && self.summaries.is_empty()
     }
 
+    #[inline]
     pub(super) fn append(&mut self, other: EndMarkers) {
         self.metrics.extend(other.metrics);
         self.summaries.extend(other.summaries);
     }
 
     /// Removes the markers of series that have reappeared in `layout`.
+    #[inline]
     pub(super) fn remove_live(&mut self, layout: &Layout) {
         self.retain(|name, kind, labels| {
             let family = layout.family(name).filter(|family| family.definition.kind == kind);
@@ -115,6 +119,7 @@ impl EndMarkers {
     }
 
     /// Keeps only the first `max_count` markers. Returns the number of removed markers.
+    #[inline]
     pub(super) fn truncate(&mut self, max_count: usize) -> usize {
         let mut count = 0;
         self.retain(|_, _, _| {
@@ -140,6 +145,7 @@ impl EndMarkers {
 }
 
 /// Returns the metric that counts updates through rejected `static` handles, if there are any.
+#[inline]
 pub(super) fn rejected_handles(snapshot: &Snapshot) -> Option<ExtraMetric> {
     let point = |(labels, count)| ExtraPoint { labels, created_ns: None, count: Some(count) };
     Some(ExtraMetric {

@@ -35,6 +35,7 @@ impl Format for Json {
     const OPEN: &'static [u8] = b"{\"resourceMetrics\":[";
     const CLOSE: &'static [u8] = b"]}";
 
+    #[inline]
     fn begin_layout(&mut self, settings: &Settings, _: &Layout) {
         self.metrics.clear();
         let out = &mut self.resource_prefix;
@@ -52,6 +53,7 @@ impl Format for Json {
         out.extend_from_slice(b"},\"metrics\":[");
     }
 
+    #[inline]
     fn render_metric(
         &mut self,
         definition: &Definition,
@@ -71,30 +73,36 @@ impl Format for Json {
         prefix
     }
 
+    #[inline]
     fn open_resource(&self, out: &mut Vec<u8>) {
         write_separator(out);
         out.extend_from_slice(&self.resource_prefix);
     }
 
+    #[inline]
     fn close_resource(&self, out: &mut Vec<u8>, _: usize) {
         out.extend_from_slice(b"]}]}");
     }
 
+    #[inline]
     fn open_metric(&self, out: &mut Vec<u8>, metric: &Metric) {
         write_separator(out);
         out.extend_from_slice(&self.metrics[metric.rendered_range.clone()]);
     }
 
+    #[inline]
     fn close_metric(&self, out: &mut Vec<u8>, _: &Metric, _: usize) {
         out.extend_from_slice(b"]}}");
     }
 
+    #[inline]
     fn write_number(&self, out: &mut Vec<u8>, _: usize, point: NumberPoint<'_>) {
         write_separator(out);
         out.extend_from_slice(&self.metrics[point.rendered_range.clone()]);
         end_point(out, point.start_ns, point.time_ns, Some(point.number));
     }
 
+    #[inline]
     fn write_histogram(&mut self, out: &mut Vec<u8>, point: &HistogramPoint<'_>) {
         write_separator(out);
         out.extend_from_slice(&self.metrics[point.rendered_range.clone()]);
@@ -119,6 +127,7 @@ impl Format for Json {
         out.push(b'}');
     }
 
+    #[inline]
     fn write_summary(
         &self,
         out: &mut Vec<u8>,
@@ -152,6 +161,7 @@ impl Format for Json {
         out.extend_from_slice(b"]}}");
     }
 
+    #[inline]
     fn write_extra(&self, out: &mut Vec<u8>, time_ns: u64, metric: &ExtraMetric) {
         write_separator(out);
         write_metric_prefix(out, &metric.definition, metric.temporality, metric.is_monotonic);
@@ -170,6 +180,7 @@ impl Format for Json {
     }
 }
 
+#[inline]
 fn write_exponential(out: &mut Vec<u8>, buckets: &Buckets) {
     write_int32(out, b",\"scale\":", buckets.scale);
     write_quoted_integer(out, b",\"zeroCount\":\"", buckets.zero_count);
@@ -179,6 +190,7 @@ fn write_exponential(out: &mut Vec<u8>, buckets: &Buckets) {
     out.extend_from_slice(b"]}");
 }
 
+#[inline]
 fn write_explicit(out: &mut Vec<u8>, buckets: ExplicitBuckets<'_>) {
     out.extend_from_slice(b",\"bucketCounts\":[");
     comma_separated(out, buckets.counts(), |out, count| write_quoted_integer(out, b"\"", count));
@@ -188,6 +200,7 @@ fn write_explicit(out: &mut Vec<u8>, buckets: ExplicitBuckets<'_>) {
 }
 
 /// Opens a metric and writes its name, description and unit.
+#[inline]
 fn write_metadata(out: &mut Vec<u8>, definition: &Definition) {
     out.push(b'{');
     write_string_field(out, b"name", &definition.name);
@@ -201,6 +214,7 @@ fn write_metadata(out: &mut Vec<u8>, definition: &Definition) {
 }
 
 /// Writes a metric up to its first point.
+#[inline]
 fn write_metric_prefix(
     out: &mut Vec<u8>,
     definition: &Definition,
@@ -226,6 +240,7 @@ fn write_metric_prefix(
 }
 
 /// Opens a point and writes its attributes.
+#[inline]
 fn open_point(out: &mut Vec<u8>, labels: &Labels) {
     out.push(b'{');
     if !labels.is_empty() {
@@ -234,6 +249,7 @@ fn open_point(out: &mut Vec<u8>, labels: &Labels) {
     }
 }
 
+#[inline]
 fn write_times(out: &mut Vec<u8>, start_ns: Option<u64>, time_ns: u64) {
     if let Some(start_ns) = start_ns {
         write_quoted_integer(out, b"\"startTimeUnixNano\":\"", start_ns);
@@ -244,6 +260,7 @@ fn write_times(out: &mut Vec<u8>, start_ns: Option<u64>, time_ns: u64) {
 
 /// Writes a point's timestamps and its value, and closes the point. If `number` is `None`, the
 /// point is flagged as having no value, which marks its series as ended.
+#[inline]
 fn end_point(out: &mut Vec<u8>, start_ns: Option<u64>, time_ns: u64, number: Option<Number>) {
     write_times(out, start_ns, time_ns);
     match number {
@@ -253,6 +270,7 @@ fn end_point(out: &mut Vec<u8>, start_ns: Option<u64>, time_ns: u64, number: Opt
     out.push(b'}');
 }
 
+#[inline]
 fn write_exemplar(out: &mut Vec<u8>, time_ns: u64, number: Number, exemplar: &Exemplar) {
     write_quoted_integer(out, b"{\"timeUnixNano\":\"", time_ns);
     write_value(out, number);
@@ -270,6 +288,7 @@ fn write_exemplar(out: &mut Vec<u8>, time_ns: u64, number: Number, exemplar: &Ex
 
 /// Writes a comma, unless a list has just been opened. The buffer is flushed only after a list
 /// element, so an empty buffer needs a comma too.
+#[inline]
 fn write_separator(out: &mut Vec<u8>) {
     if out.last() != Some(&b'[') {
         out.push(b',');
@@ -277,6 +296,7 @@ fn write_separator(out: &mut Vec<u8>) {
 }
 
 /// Writes `"attributes":[…]`.
+#[inline]
 fn write_attributes(out: &mut Vec<u8>, attributes: &[(String, String)]) {
     out.extend_from_slice(b"\"attributes\":[");
     comma_separated(out, attributes, |out, (key, value)| {
@@ -290,6 +310,7 @@ fn write_attributes(out: &mut Vec<u8>, attributes: &[(String, String)]) {
 }
 
 /// Writes `"key":"text"`.
+#[inline]
 fn write_string_field(out: &mut Vec<u8>, key: &[u8], text: &str) {
     out.push(b'"');
     out.extend_from_slice(key);
@@ -305,11 +326,13 @@ fn write_quoted_integer(out: &mut Vec<u8>, prefix: &[u8], value: impl itoa::Inte
 }
 
 /// Writes `prefix` and a 32-bit integer.
+#[inline]
 fn write_int32(out: &mut Vec<u8>, prefix: &[u8], value: i32) {
     out.extend_from_slice(prefix);
     number::write_integer(out, value);
 }
 
+#[inline]
 fn write_value(out: &mut Vec<u8>, number: Number) {
     match number {
         Number::Int(value) => write_quoted_integer(out, b",\"asInt\":\"", value),
@@ -318,6 +341,7 @@ fn write_value(out: &mut Vec<u8>, number: Number) {
 }
 
 /// Writes `prefix` and the shortest representation of `value` that round-trips.
+#[inline]
 fn write_float(out: &mut Vec<u8>, prefix: &[u8], value: f64) {
     out.extend_from_slice(prefix);
     // Writing to a `Vec` cannot fail.

@@ -75,6 +75,7 @@ pub(super) mod field {
 pub(super) const FIXED64_LEN: usize = 9;
 
 /// Writes the name, description and unit of a metric.
+#[inline]
 pub(super) fn write_metadata(out: &mut Vec<u8>, definition: &Definition) {
     out.bytes(field::NAME, definition.name.as_bytes());
     out.bytes(field::DESCRIPTION, definition.help.as_bytes());
@@ -82,6 +83,7 @@ pub(super) fn write_metadata(out: &mut Vec<u8>, definition: &Definition) {
 }
 
 /// Returns the field of `Metric` that holds points of `kind`.
+#[inline]
 pub(super) fn data_field(kind: Kind) -> u32 {
     match kind {
         _ if is_gauge(kind) => field::GAUGE,
@@ -92,6 +94,7 @@ pub(super) fn data_field(kind: Kind) -> u32 {
 }
 
 /// Returns the field that holds the attributes of a point of `kind`.
+#[inline]
 pub(super) fn attributes_field(kind: Kind) -> u32 {
     match kind {
         Kind::Histogram => field::HISTOGRAM_ATTRIBUTES,
@@ -101,6 +104,7 @@ pub(super) fn attributes_field(kind: Kind) -> u32 {
 }
 
 /// Writes the bucket counts and bounds of a `HistogramDataPoint`.
+#[inline]
 pub(super) fn write_explicit_buckets(out: &mut Vec<u8>, buckets: ExplicitBuckets<'_>) {
     // There is an eight-byte count for each bound, and one more for values above the last bound.
     out.length(field::EXPLICIT_COUNTS, size_of::<u64>() + size_of_val(buckets.bounds));
@@ -112,6 +116,7 @@ pub(super) fn write_explicit_buckets(out: &mut Vec<u8>, buckets: ExplicitBuckets
 }
 
 /// Writes a complete metric. The encoded `points` come last.
+#[inline]
 pub(super) fn write_metric(
     out: &mut Vec<u8>,
     definition: &Definition,
@@ -151,6 +156,7 @@ pub(super) fn write_attributes<'a>(
 
 /// Writes the scale, the zero bucket and the other buckets of an `ExponentialHistogramDataPoint`.
 /// `packed_counts` holds `buckets.counts` as varints.
+#[inline]
 pub(super) fn write_exponential_buckets(
     out: &mut Vec<u8>,
     buckets: &Buckets,
@@ -169,6 +175,7 @@ pub(super) fn write_exponential_buckets(
 }
 
 /// Writes an `Exemplar` as field `number` of a point.
+#[inline]
 pub(super) fn write_exemplar(
     out: &mut Vec<u8>,
     number: u32,

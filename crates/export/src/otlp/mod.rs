@@ -133,6 +133,7 @@ struct Settings {
 
 impl Settings {
     /// Returns the temporality used for metrics of `kind`.
+    #[inline]
     fn temporality_of(&self, kind: Kind) -> Temporality {
         match kind {
             Kind::UpDownCounter => Temporality::Cumulative,
@@ -161,16 +162,19 @@ impl OtlpEncoder {
     ///
     /// By default, the temporality is cumulative, and the service name is `unknown_service:`
     /// followed by the executable's name.
+    #[inline]
     pub fn protobuf() -> Self {
         OtlpEncoder::new(Encoding::Protobuf(Protobuf::default()))
     }
 
     /// Creates an encoder of JSON bodies, for OTLP over HTTP. The defaults are the same as for
     /// [`OtlpEncoder::protobuf`].
+    #[inline]
     pub fn json() -> Self {
         OtlpEncoder::new(Encoding::Json(Json::default()))
     }
 
+    #[inline]
     fn new(encoding: Encoding) -> Self {
         let settings = Settings {
             temporality: Temporality::Cumulative,
@@ -190,6 +194,7 @@ impl OtlpEncoder {
 
     /// Sets whether counters and histograms are cumulative or deltas.
     #[must_use]
+    #[inline]
     pub fn temporality(mut self, temporality: Temporality) -> Self {
         self.settings.temporality = temporality;
         // Changing the temporality starts new streams, so nothing has been acknowledged.
@@ -208,6 +213,7 @@ impl OtlpEncoder {
     ///
     /// Returns an error if the key is empty or too long, the value is too long, or there would be
     /// more than [`MAX_OTLP_ATTRIBUTES`] attributes.
+    #[inline]
     pub fn resource(mut self, key: &str, value: &str) -> Result<Self, Error> {
         set_attribute(&mut self.settings.resource, "resource", key, value)?;
         self.invalidate_plan();
@@ -220,6 +226,7 @@ impl OtlpEncoder {
     /// # Errors
     ///
     /// Returns the same errors as [`OtlpEncoder::resource`].
+    #[inline]
     pub fn scope(mut self, key: &str, value: &str) -> Result<Self, Error> {
         set_attribute(&mut self.settings.scope, "scope", key, value)?;
         self.invalidate_plan();
@@ -236,6 +243,7 @@ impl OtlpEncoder {
     /// # Errors
     ///
     /// Returns an error if `buckets` is less than [two](MIN_OTLP_BUCKETS).
+    #[inline]
     pub fn max_buckets(mut self, buckets: usize) -> Result<Self, Error> {
         if buckets < MIN_OTLP_BUCKETS {
             let reason = format!(
@@ -248,6 +256,7 @@ impl OtlpEncoder {
         Ok(self)
     }
 
+    #[inline]
     fn invalidate_plan(&mut self) {
         self.layout_id = 0;
         self.plan = RequestPlan::default();
@@ -292,6 +301,7 @@ impl OtlpEncoder {
     /// assert!(send(true).contains(r#""asInt":"9""#)); // includes both updates
     /// # Ok::<(), tachometer::Error>(())
     /// ```
+    #[inline]
     pub fn commit(&mut self) {
         self.cursor.commit();
     }
@@ -302,12 +312,14 @@ impl OtlpEncoder {
     /// The next request covers the lost request's time span again, and repeats its markers for
     /// series that ended. With delta temporality, the same happens if you call neither `commit` nor
     /// `rollback`.
+    #[inline]
     pub fn rollback(&mut self) {
         self.cursor.rollback();
     }
 
     /// Encodes `snapshot` and `markers`. If `markers` is `None`, writes a marker for each series
     /// that has ended since the last delivered snapshot.
+    #[inline]
     fn encode_with_markers(
         &mut self,
         snapshot: &Snapshot,
@@ -354,6 +366,7 @@ impl OtlpEncoder {
 }
 
 impl Encoder for OtlpEncoder {
+    #[inline]
     fn content_type(&self) -> &str {
         match self.encoding {
             Encoding::Protobuf(_) => Self::PROTOBUF,
@@ -361,20 +374,24 @@ impl Encoder for OtlpEncoder {
         }
     }
 
+    #[inline]
     fn is_delta(&self) -> bool {
         self.settings.temporality == Temporality::Delta
     }
 
+    #[inline]
     fn acknowledge(&mut self, _snapshot: &Arc<Snapshot>) {
         self.commit();
     }
 
+    #[inline]
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
         self.encode_with_markers(snapshot, None, sink)
     }
 }
 
 /// Adds or replaces an attribute. `owner` is "resource" or "scope", for error messages.
+#[inline]
 fn set_attribute(
     attributes: &mut Vec<(String, String)>,
     owner: &str,
@@ -412,6 +429,7 @@ fn set_attribute(
 }
 
 /// Returns the default service name that the specification prescribes.
+#[inline]
 fn unknown_service() -> String {
     let path = std::env::current_exe().ok();
     match path.as_deref().and_then(std::path::Path::file_name) {

@@ -29,6 +29,7 @@ pub(super) struct SummaryMetric {
 
 impl SummaryMetric {
     /// Divides the points of a summary among as many metrics as their size requires.
+    #[inline]
     pub(super) fn split(definition: &Arc<Definition>, points: &[SummaryPoint]) -> Vec<Self> {
         let bytes =
             |point: &SummaryPoint| point_bytes(point.labels()) + point.quantiles.len() * PAIR_BYTES;
@@ -124,6 +125,7 @@ pub(super) trait Format {
 
 /// Returns the UCUM name of the exported unit. A unitless metric gets an empty name, because `1`
 /// denotes a ratio.
+#[inline]
 pub(super) fn ucum_unit(definition: &Definition) -> &'static str {
     match definition.unit {
         // For a float histogram, `Billionths` only describes how its HDR buckets are stored.
@@ -136,6 +138,7 @@ pub(super) fn ucum_unit(definition: &Definition) -> &'static str {
 }
 
 /// Returns the OTLP enum value of a temporality.
+#[inline]
 pub(super) fn temporality_number(temporality: Temporality) -> u64 {
     match temporality {
         Temporality::Delta => 1,
@@ -191,11 +194,13 @@ impl RequestPlan {
 }
 
 /// Whether `series`, of the metric `definition`, are totals that cannot fall.
+#[inline]
 pub(super) fn is_monotonic(definition: &Definition, series: &[&SeriesLayout]) -> bool {
     is_counter(definition.kind) && !series.iter().any(|series| series.is_summary_sum())
 }
 
 /// Divides a family's series among metrics.
+#[inline]
 pub(super) fn split_into_metrics<'a>(
     definition: &Definition,
     series: &'a [&'a SeriesLayout],
@@ -210,6 +215,7 @@ pub(super) fn split_into_metrics<'a>(
 }
 
 /// Estimates the size of a point, excluding buckets and quantiles.
+#[inline]
 fn point_bytes(labels: &Labels) -> usize {
     POINT_BYTES + labels.iter().map(|(k, v)| k.len() + v.len() + ATTRIBUTE_BYTES).sum::<usize>()
 }
@@ -233,12 +239,14 @@ fn split<T>(mut rest: &[T], estimate_bytes: impl Fn(&T) -> usize) -> impl Iterat
 ///
 /// If the start is unknown, a cumulative point gets 0, which stands for no start time. A delta needs
 /// one, so it starts when it ends, which OTLP defines as a start at an unknown time.
+#[inline]
 pub(super) fn start_ns(series: &SeriesLayout, temporality: Temporality) -> u64 {
     let unknown = if temporality == Temporality::Delta { u64::MAX } else { 0 };
     series.start_time().map_or(unknown, nanoseconds)
 }
 
 /// Converts a time since the Unix epoch to nanoseconds, saturating.
+#[inline]
 pub(super) fn nanoseconds(time: std::time::Duration) -> u64 {
     u64::try_from(time.as_nanos()).unwrap_or(u64::MAX)
 }

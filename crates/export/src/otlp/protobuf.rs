@@ -41,6 +41,7 @@ pub(super) struct Protobuf {
 }
 
 /// Returns the one-byte tag of a 64-bit field.
+#[inline]
 const fn tag64(field: u32) -> u8 {
     (field << 3 | I64) as u8
 }
@@ -49,6 +50,7 @@ const fn tag64(field: u32) -> u8 {
 const PADDED_LEN: usize = 4;
 
 impl Format for Protobuf {
+    #[inline]
     fn begin_layout(&mut self, settings: &Settings, layout: &Layout) {
         self.metrics.clear();
         self.cache.reset(layout.histograms);
@@ -64,6 +66,7 @@ impl Format for Protobuf {
         });
     }
 
+    #[inline]
     fn render_metric(
         &mut self,
         definition: &Definition,
@@ -109,6 +112,7 @@ impl Format for Protobuf {
         start..self.metrics.len()
     }
 
+    #[inline]
     fn open_resource(&self, out: &mut Vec<u8>) {
         open_padded(out, field::REQUEST_RESOURCE_METRICS);
         out.extend_from_slice(&self.resource);
@@ -116,6 +120,7 @@ impl Format for Protobuf {
         out.extend_from_slice(&self.scope);
     }
 
+    #[inline]
     fn close_resource(&self, out: &mut Vec<u8>, offset: usize) {
         // Each length follows a one-byte tag.
         set_length(out, offset + 1);
@@ -160,6 +165,7 @@ impl Format for Protobuf {
         fields[2 * FIXED64_LEN + 1..].copy_from_slice(&bits.to_le_bytes());
     }
 
+    #[inline]
     fn copy_unchanged(
         &self,
         out: &mut Vec<u8>,
@@ -182,6 +188,7 @@ impl Format for Protobuf {
         true
     }
 
+    #[inline]
     fn write_histogram(&mut self, out: &mut Vec<u8>, point: &HistogramPoint<'_>) {
         let start = out.len();
         let bucket_bytes = match point.buckets {
@@ -223,6 +230,7 @@ impl Format for Protobuf {
         }
     }
 
+    #[inline]
     fn write_summary(
         &self,
         out: &mut Vec<u8>,
@@ -256,6 +264,7 @@ impl Format for Protobuf {
         });
     }
 
+    #[inline]
     fn write_extra(&self, out: &mut Vec<u8>, time_ns: u64, extra: &ExtraMetric) {
         let kind = extra.definition.kind;
         let flags_field =

@@ -29,6 +29,7 @@ struct SentRequest {
 
 impl OtlpRequests {
     /// Wraps an encoder that has not been used for another receiver.
+    #[inline]
     pub fn new(encoder: OtlpEncoder) -> OtlpRequests {
         OtlpRequests {
             encoder,
@@ -39,18 +40,21 @@ impl OtlpRequests {
     }
 
     /// Returns the `Content-Type` of the requests.
+    #[inline]
     pub fn content_type(&self) -> &str {
         self.encoder.content_type()
     }
 
     /// Returns `true` if requests contain deltas. In that case, the outcome of every request must
     /// be [reported](Self::report_outcome) before the next snapshot is encoded.
+    #[inline]
     pub fn is_delta(&self) -> bool {
         self.encoder.is_delta()
     }
 
     /// Raises the bucket limit so that buckets are never merged. Use this if the requests'
     /// exponential buckets are converted to explicit buckets afterwards.
+    #[inline]
     pub fn keep_all_buckets(&mut self) {
         // Even at the finest scale, all 64-bit values together span only about 2^14 buckets.
         self.encoder.settings.max_buckets = 1 << 16;
@@ -62,6 +66,7 @@ impl OtlpRequests {
 
     /// Returns the request bodies for `snapshot`. Each has at most `max_bytes` bytes, unless a
     /// single metric is larger.
+    #[inline]
     pub fn encode(&mut self, snapshot: &Snapshot, max_bytes: usize) -> Vec<Vec<u8>> {
         let markers = self.markers.take_due(snapshot, &self.encoder.settings);
         let mut encoded = Vec::new();
@@ -106,6 +111,7 @@ impl OtlpRequests {
     ///
     /// If a request is lost, the next requests repeat its end markers (the points that mark series
     /// as ended). With delta temporality, they also include its data.
+    #[inline]
     pub fn report_outcome(&mut self, generation: u64, index: usize, is_delivered: bool) {
         self.markers.report_outcome(generation, index, is_delivered);
         if !self.is_delta() {
@@ -121,11 +127,13 @@ impl OtlpRequests {
     }
 
     /// Returns whether the next requests would repeat lost end markers.
+    #[inline]
     pub fn has_lost_markers(&self) -> bool {
         self.markers.has_lost()
     }
 
     /// Commits the series of the delivered requests, and rolls back those of the lost ones.
+    #[inline]
     fn commit_delivered(&mut self) {
         let OtlpEncoder { plan, cursor, .. } = &mut self.encoder;
         if !self.requests.iter().any(|request| request.is_delivered) {

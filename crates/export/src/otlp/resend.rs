@@ -41,6 +41,7 @@ struct PendingMarkers {
 }
 
 impl MarkerTracker {
+    #[inline]
     pub(super) fn new() -> MarkerTracker {
         let cursor = Cursor::new(Tracked::Series);
         MarkerTracker {
@@ -53,6 +54,7 @@ impl MarkerTracker {
 
     /// Returns the markers to send with `snapshot`: the lost ones, and those of the series that
     /// have ended since the previous call.
+    #[inline]
     pub(super) fn take_due(&mut self, snapshot: &Snapshot, settings: &Settings) -> EndMarkers {
         // Drop the marker of a series that has reappeared. It gets a new marker if it ends again.
         for pending in &mut self.pending {
@@ -74,6 +76,7 @@ impl MarkerTracker {
 
     /// Records that `markers` were sent with snapshot `generation`, in the request at index
     /// `first_request` or in later ones.
+    #[inline]
     pub(super) fn track(&mut self, markers: EndMarkers, generation: u64, first_request: usize) {
         if !markers.is_empty() {
             self.pending.push(PendingMarkers {
@@ -89,10 +92,12 @@ impl MarkerTracker {
         }
     }
 
+    #[inline]
     pub(super) fn has_lost(&self) -> bool {
         self.pending.iter().any(|pending| pending.is_lost)
     }
 
+    #[inline]
     fn warn_once(&mut self) {
         if !std::mem::replace(&mut self.has_warned, true) {
             let message = "too many OTLP end markers are unconfirmed to resend them all; the \
@@ -102,6 +107,7 @@ impl MarkerTracker {
     }
 
     /// Records the outcome of the request at `index` of snapshot `generation`.
+    #[inline]
     pub(super) fn report_outcome(&mut self, generation: u64, index: usize, is_delivered: bool) {
         if is_delivered {
             // Requests are delivered in order, so those of earlier snapshots can no longer be lost.

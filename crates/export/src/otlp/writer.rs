@@ -23,6 +23,7 @@ pub(super) enum Number {
 
 impl From<u64> for Number {
     /// Converts a count to an integer if it fits in an `i64`, and to a double otherwise.
+    #[inline]
     fn from(count: u64) -> Number {
         i64::try_from(count).map_or(Number::Double(count as f64), Number::Int)
     }
@@ -81,6 +82,7 @@ pub(super) struct ExplicitBuckets<'a> {
 impl ExplicitBuckets<'_> {
     /// Returns empty buckets for the point that marks a series as ended. That point needs them,
     /// because Prometheus marks a bucket as stale only if the final point lists it.
+    #[inline]
     pub(super) fn for_end_marker(definition: &Definition) -> ExplicitBuckets<'static> {
         ExplicitBuckets {
             bounds: definition.buckets.bounds(definition.unit),
@@ -90,6 +92,7 @@ impl ExplicitBuckets<'_> {
     }
 
     /// The number of values in each bucket, including the one above the last bound.
+    #[inline]
     pub(super) fn counts(self) -> impl Iterator<Item = u64> {
         let padded = self.cumulative.iter().copied().chain(std::iter::repeat(0));
         let cumulative = padded.take(self.bounds.len()).chain([self.count]);

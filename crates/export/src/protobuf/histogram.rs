@@ -31,6 +31,7 @@ pub(super) struct Writer {
 impl Writer {
     /// Writes the histogram at `value_index` as a `Metric`. `labels` and `created` (the creation
     /// time) are already encoded as fields.
+    #[inline]
     pub(super) fn write(
         &mut self,
         out: &mut Vec<u8>,
@@ -112,6 +113,7 @@ fn write_bucket(out: &mut PaddedBuffer, bound: f64, count: u64) {
 
 /// Like [`write_bucket`], for a count that does not fit in 32 bits.
 #[cold]
+#[inline]
 fn write_large_bucket(out: &mut PaddedBuffer, bound: f64, count: u64) {
     out.put(&[BUCKET_TAG, (1 + varint_len(count) + DOUBLE_LEN) as u8, COUNT_TAG], 3);
     out.varint(count);
@@ -126,6 +128,7 @@ const COUNT_TAG: u8 = 1 << 3;
 const BOUND_TAG: u8 = 2 << 3 | 1;
 
 /// Writes an `Exemplar` as field `number`. Its fields are labels (1), a value (2) and a time (3).
+#[inline]
 fn write_exemplar(out: &mut Vec<u8>, number: u32, exemplar: &Exemplar, unit: Unit) {
     let (trace, span) = hex_ids(exemplar);
     out.message(number, |out| {

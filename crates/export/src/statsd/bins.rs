@@ -96,6 +96,7 @@ struct Bin {
 }
 
 impl Bin {
+    #[inline]
     fn add(&mut self, value: u64, count: u64) {
         self.count += count;
         self.sum += u128::from(value) * u128::from(count);
@@ -154,6 +155,7 @@ fn merge_shift<'a>(precision: Precision, octaves: impl Iterator<Item = (usize, &
 /// Writes the sample rate for `count`. Some receivers truncate the rate's reciprocal to an integer,
 /// so the rate is rounded down until its reciprocal is at least `count`. There is no exponent,
 /// because some receivers cannot parse one.
+#[inline]
 pub(super) fn write_rate(out: &mut Vec<u8>, count: u64) {
     if !(2..Rates::CACHED_COUNTS).contains(&count) {
         return format_rate(out, count);
@@ -176,6 +178,7 @@ impl Rates {
     /// Rates are pre-rendered for counts below this. A bucket rarely has a higher count.
     const CACHED_COUNTS: u64 = 2_048;
 
+    #[inline]
     fn shared() -> &'static Rates {
         static RATES: OnceBox<Rates> = OnceBox::new();
         RATES.get_or_init(|| {
@@ -189,6 +192,7 @@ impl Rates {
     }
 }
 
+#[inline]
 fn format_rate(out: &mut Vec<u8>, count: u64) {
     let mut rate = 1.0 / count as f64;
     while 1.0 / rate < count as f64 {

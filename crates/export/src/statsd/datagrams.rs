@@ -16,6 +16,7 @@ pub struct Datagrams<'a> {
 }
 
 impl<'a> Datagrams<'a> {
+    #[inline]
     pub(super) fn new(lines: &'a [u8], max_bytes: usize) -> Self {
         Datagrams { rest: lines.strip_suffix(b"\n").unwrap_or(lines), max_bytes }
     }
@@ -24,6 +25,7 @@ impl<'a> Datagrams<'a> {
 impl<'a> Iterator for Datagrams<'a> {
     type Item = &'a [u8];
 
+    #[inline]
     fn next(&mut self) -> Option<&'a [u8]> {
         if self.rest.is_empty() {
             return None;
@@ -46,6 +48,7 @@ impl<'a> Iterator for Datagrams<'a> {
 ///
 /// If that end would separate the two lines of a negative gauge, this returns the end of the line
 /// before them, provided that there is one.
+#[inline]
 pub fn end_of_lines(lines: &[u8], limit: usize) -> usize {
     let Some(end) = lines[..=limit].iter().rposition(|&byte| byte == b'\n') else {
         return lines.iter().position(|&byte| byte == b'\n').unwrap_or(lines.len());

@@ -9,6 +9,7 @@ use tachometer_engine::{Definition, Kind};
 impl Dialect {
     /// Renders the `le` label of each bucket of a float histogram, without the separator before it.
     /// For example, the bound 0.5 gives `le.0_5` in plain StatsD and `le:0.5` in DogStatsD.
+    #[inline]
     pub(super) fn bucket_labels(&self, definition: &Definition) -> Vec<String> {
         if definition.kind != Kind::FloatHistogram {
             return Vec::new();
@@ -26,6 +27,7 @@ impl Dialect {
 
     /// Writes the `_bucket`, `_sum` and `_count` lines. `sum` is the histogram's current sum, and
     /// `bucket_labels` is the result of [`Dialect::bucket_labels`].
+    #[inline]
     pub(super) fn write_explicit(
         &self,
         increase: &HistogramIncrease,

@@ -114,6 +114,7 @@ struct Dialect {
 }
 
 impl Default for StatsdEncoder {
+    #[inline]
     fn default() -> Self {
         StatsdEncoder::new()
     }
@@ -125,6 +126,7 @@ impl StatsdEncoder {
 
     /// Creates an encoder for DogStatsD. Its first delta includes everything since each series
     /// started, but not a total with which a series began.
+    #[inline]
     pub fn new() -> Self {
         StatsdEncoder {
             dialect: Dialect { is_plain: false, whole_counters: false, histogram_type: "h" },
@@ -138,6 +140,7 @@ impl StatsdEncoder {
     }
 
     /// Creates an encoder for plain StatsD, which has no tags.
+    #[inline]
     pub fn plain() -> Self {
         let dialect = Dialect { is_plain: true, whole_counters: false, histogram_type: "ms" };
         StatsdEncoder { dialect, ..StatsdEncoder::new() }
@@ -145,6 +148,7 @@ impl StatsdEncoder {
 
     /// Sends histograms as DogStatsD distributions (`|d`), which are aggregated across hosts. This
     /// has no effect on plain StatsD.
+    #[inline]
     pub fn distributions(mut self) -> Self {
         if !self.dialect.is_plain {
             self.dialect.histogram_type = "d";
@@ -157,6 +161,7 @@ impl StatsdEncoder {
     ///
     /// Use this with Telegraf, which truncates the value of each line and would otherwise lose
     /// increments of less than one second, for example.
+    #[inline]
     pub fn whole_counters(mut self) -> Self {
         self.dialect.whole_counters = true;
         self
@@ -167,6 +172,7 @@ impl StatsdEncoder {
     /// # Errors
     ///
     /// Returns an error if `bytes` is less than [`MIN_STATSD_DATAGRAM_BYTES`].
+    #[inline]
     pub fn datagram_bytes(mut self, bytes: usize) -> Result<Self, Error> {
         if bytes < MIN_STATSD_DATAGRAM_BYTES {
             return Err(Error::InvalidSetting {
@@ -183,16 +189,19 @@ impl StatsdEncoder {
     ///
     /// Without this call, the next delta includes the same changes again, so a failed send loses no
     /// data.
+    #[inline]
     pub fn acknowledge(&mut self, snapshot: &Arc<Snapshot>) {
         self.cursor.advance(snapshot);
         snapshot.rejected_records().clone_into(&mut self.sent_rejected);
     }
 
     /// Splits this encoder's output into datagrams, without splitting any line.
+    #[inline]
     pub fn datagrams<'a>(&self, lines: &'a [u8]) -> Datagrams<'a> {
         Datagrams::new(lines, self.datagram_bytes)
     }
 
+    #[inline]
     fn render_layout_if_changed(&mut self, snapshot: &Snapshot) {
         // The space that a line needs in addition to the name and labels: for the value, type and
         // sample rate, or for the suffix and `le` label of a float histogram.
@@ -211,12 +220,14 @@ impl StatsdEncoder {
 
 impl Dialect {
     /// Writes the name and labels of a series.
+    #[inline]
     fn write_key(self, out: &mut Vec<u8>, series: SeriesName<'_>) {
         if self.is_plain { write_dotted_name(out, series) } else { write_tagged_name(out, series) }
     }
 
     /// Returns a writer for the lines of one series. `key` is the rendered name and labels,
     /// and `name_len` is the length of the name.
+    #[inline]
     fn writer<'a>(self, out: &'a mut Vec<u8>, key: &'a [u8], name_len: usize) -> LineWriter<'a> {
         let (name, labels) = key.split_at(name_len);
         let (path, tags) = if self.is_plain { (labels, &[][..]) } else { (&[][..], labels) };
@@ -224,6 +235,7 @@ impl Dialect {
     }
 
     /// Writes the lines of a series that is not a histogram.
+    #[inline]
     fn write_scalar(
         &self,
         snapshot: &Snapshot,
@@ -264,11 +276,13 @@ impl Dialect {
 
     /// Returns the increment to send for a float total, or `None` if the increment is zero or not
     /// finite. `from` is the earlier total, `to` the current total, and `amount` the increase.
+    #[inline]
     fn float_amount(&self, amount: f64, from: f64, to: f64) -> Option<f64> {
         let amount = if self.whole_counters { to.trunc() - from.trunc() } else { amount };
         (amount.is_finite() && amount != 0.0).then_some(amount)
     }
 
+    #[inline]
     fn write_gauge(&self, bits: u64, row: &Row, writer: &mut LineWriter<'_>) {
         let value = number::exported_value(bits, row.kind, row.unit);
         if !value.is_finite() {
@@ -319,18 +333,22 @@ impl Dialect {
 }
 
 impl Encoder for StatsdEncoder {
+    #[inline]
     fn content_type(&self) -> &str {
         Self::CONTENT_TYPE
     }
 
+    #[inline]
     fn is_delta(&self) -> bool {
         true
     }
 
+    #[inline]
     fn acknowledge(&mut self, snapshot: &Arc<Snapshot>) {
         StatsdEncoder::acknowledge(self, snapshot);
     }
 
+    #[inline]
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
         snapshot.columns().request_hdr_buckets();
         self.render_layout_if_changed(snapshot);
@@ -403,6 +421,7 @@ impl LineWriter<'_> {
 }
 
 /// Writes `name|#label:value,label:value`.
+#[inline]
 fn write_tagged_name(out: &mut Vec<u8>, series: SeriesName<'_>) {
     out.extend(series.name.bytes().map(|byte| if byte == b':' { b'.' } else { byte }));
     let mut separator = &b"|#"[..];
@@ -422,6 +441,7 @@ fn write_tagged_name(out: &mut Vec<u8>, series: SeriesName<'_>) {
 }
 
 /// Writes `name.label.value.label.value`.
+#[inline]
 fn write_dotted_name(out: &mut Vec<u8>, series: SeriesName<'_>) {
     let sanitize =
         |byte: u8| if byte.is_ascii_alphanumeric() || byte == b'-' { byte } else { b'_' };

@@ -136,6 +136,7 @@ impl Cutter {
     }
 
     /// Whether a buffer holds a change of `slot`.
+    #[inline]
     pub fn is_pending(&self, slot: usize) -> bool {
         self.pending(slot).any(|delta| delta != 0)
     }
@@ -144,6 +145,7 @@ impl Cutter {
     /// negated sum of its pending deltas.
     ///
     /// A float cell can be left with a rounding error if a delta [is pending](Cutter::is_pending).
+    #[inline]
     pub fn clear(&mut self, slot: usize) {
         let pending = sum_words(slot, self.pending(slot));
         let total = if floats::is_float(slot) {

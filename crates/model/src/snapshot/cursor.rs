@@ -11,6 +11,8 @@
 //! series that is removed and registered again is a new series. A new series counts from the
 //! value that its [start](crate::layout::Start) gives.
 
+// The functions are `#[inline]` so that only a crate that reads increases compiles them.
+
 mod increase;
 mod matching;
 
@@ -52,10 +54,12 @@ pub enum Tracked {
 }
 
 impl Tracked {
+    #[inline]
     fn has_scalars(self) -> bool {
         matches!(self, Tracked::Scalars | Tracked::Values)
     }
 
+    #[inline]
     fn has_histograms(self) -> bool {
         matches!(self, Tracked::Histograms | Tracked::Values)
     }
@@ -91,6 +95,7 @@ pub enum Change {
 impl Change {
     /// Returns `true` if the increase is measured from the committed snapshot or from a baseline,
     /// and `false` if it is measured from zero.
+    #[inline]
     pub fn is_continued(self) -> bool {
         matches!(self, Change::Increased | Change::Unchanged)
     }
@@ -127,18 +132,21 @@ impl<T: Copy + Default + PartialOrd + std::ops::Sub<Output = T>> CounterIncrease
 
 impl Cursor {
     /// Creates a cursor that has not committed any snapshot yet.
+    #[inline]
     pub fn new(tracked: Tracked) -> Cursor {
         let [committed, staged] = [tracked; 2].map(Checkpoint::new);
         Cursor { committed, staged, has_staged: false, matching: Matching::default() }
     }
 
     /// Compares `snapshot` with the committed one.
+    #[inline]
     pub fn diff<'a>(&'a mut self, snapshot: &'a Snapshot) -> Diff<'a> {
         self.matching.update(&self.committed.layout, &snapshot.columns.layout);
         Diff { committed: &self.committed, matching: &self.matching, snapshot }
     }
 
     /// Stages `snapshot` for the next [`Cursor::commit`].
+    #[inline]
     pub fn stage(&mut self, snapshot: &Snapshot) {
         let columns = &snapshot.columns;
         let staged = &mut self.staged;
@@ -161,6 +169,7 @@ impl Cursor {
 
     /// Keeps the committed value of each float counter that is NaN, so that its next valid value is
     /// not mistaken for a reset.
+    #[inline]
     fn roll_back_nan_counters(&mut self, snapshot: &Snapshot) {
         let families = snapshot.columns.layout.families.iter();
         let counters = families.filter(|family| family.definition.kind == Kind::FloatCounter);
@@ -172,6 +181,7 @@ impl Cursor {
     }
 
     /// Returns `true` if `snapshot` is staged.
+    #[inline]
     pub fn is_staged(&self, snapshot: &Snapshot) -> bool {
         self.has_staged
             && self.staged.layout.id == snapshot.columns.layout.id
@@ -180,6 +190,7 @@ impl Cursor {
 
     /// Rolls back one series of the staged snapshot, so that its next increase also covers the
     /// increase that was not delivered. `index` is the series' index in the columns.
+    #[inline]
     pub fn rollback_series(&mut self, kind: Kind, index: usize) {
         let Cursor { committed, staged, matching, .. } = self;
         matching.update(&committed.layout, &staged.layout);
@@ -193,6 +204,7 @@ impl Cursor {
     }
 
     /// Commits the staged snapshot, if there is one.
+    #[inline]
     pub fn commit(&mut self) {
         if self.has_staged {
             std::mem::swap(&mut self.committed, &mut self.staged);
@@ -202,12 +214,14 @@ impl Cursor {
     }
 
     /// Discards the staged snapshot, if there is one.
+    #[inline]
     pub fn rollback(&mut self) {
         self.has_staged = false;
         self.staged.histograms.clear();
     }
 
     /// Stages and commits `snapshot`.
+    #[inline]
     pub fn advance(&mut self, snapshot: &Snapshot) {
         self.stage(snapshot);
         self.commit();
@@ -215,6 +229,8 @@ impl Cursor {
 
     /// Returns the bits of the committed scalar with this name and these labels, even if its series
     /// has since been replaced by another.
+    #[cfg(feature = "outgoing")]
+    #[inline]
     pub(super) fn committed_scalar(&self, name: &str, labels: &Labels) -> Option<u64> {
         let family = self.committed.layout.family(name)?;
         if is_histogram(family.definition.kind) {
@@ -225,6 +241,7 @@ impl Cursor {
 }
 
 impl Checkpoint {
+    #[inline]
     fn new(tracked: Tracked) -> Checkpoint {
         let (layout, generation, unix_time, scalars, histograms) = Default::default();
         Checkpoint { tracked, layout, generation, unix_time, scalars, histograms }
@@ -243,6 +260,7 @@ impl Checkpoint {
     }
 
     /// Like [`Checkpoint::scalar`], for a histogram.
+    #[inline]
     fn histogram<'a>(
         &'a self,
         matching: &'a Matching,
@@ -267,22 +285,26 @@ pub struct Diff<'a> {
 
 impl<'a> Diff<'a> {
     /// Returns the layout of the committed snapshot.
+    #[inline]
     pub fn earlier_layout(self) -> &'a Layout {
         &self.committed.layout
     }
 
     /// Returns the time of the committed snapshot, since the Unix epoch, if there is one.
+    #[inline]
     pub fn earlier_time(self) -> Option<Duration> {
         (self.committed.layout.id != 0).then_some(self.committed.unix_time)
     }
 
     /// Returns `true` if the snapshot is the one that directly follows the committed snapshot.
+    #[inline]
     pub fn is_consecutive(self) -> bool {
         self.committed.generation + 1 == self.snapshot.generation()
     }
 
     /// Returns the series of the [earlier layout](Diff::earlier_layout) that have ended, in the
     /// order of that layout.
+    #[inline]
     pub fn ended(self) -> &'a [EndedSeries] {
         self.matching.ended()
     }
@@ -305,6 +327,7 @@ impl<'a> Diff<'a> {
 
     /// Like [`Diff::float_counter`], for the `_sum` of a histogram.
     /// Negative values lower such a sum, so a fall is a negative increase and not a reset.
+    #[inline]
     pub fn signed_sum(self, index: usize) -> CounterIncrease<f64> {
         let increase = self.float_counter(index);
         match self.earlier_and_current_bits(index).0.map(f64::from_bits) {
@@ -322,6 +345,7 @@ impl<'a> Diff<'a> {
     }
 
     /// Sets `increase` to the values that were added to a histogram.
+    #[inline]
     pub fn histogram(self, index: usize, increase: &mut HistogramIncrease) -> Change {
         let earlier = self.committed.histogram(self.matching, index);
         increase.set(&self.snapshot.columns.histograms[index], earlier.map(Arc::as_ref))
@@ -329,12 +353,14 @@ impl<'a> Diff<'a> {
 
     /// Returns the index that a histogram had in the committed snapshot, or `None` if it has
     /// started since.
+    #[inline]
     pub fn earlier_histogram_index(self, index: usize) -> Option<usize> {
         self.matching.earlier_histogram(index)
     }
 
     /// Returns the contents from which the increase of a histogram counts, or `None` if it counts
     /// from zero.
+    #[inline]
     pub fn earlier_histogram(self, index: usize) -> Option<&'a HistogramSnapshot> {
         self.committed.histogram(self.matching, index).map(Arc::as_ref)
     }

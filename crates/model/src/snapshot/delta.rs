@@ -20,11 +20,13 @@ pub struct Delta<'a> {
 }
 
 impl<'a> Delta<'a> {
+    #[inline]
     pub(crate) fn new(earlier: &'a Snapshot, later: &'a Snapshot) -> Self {
         Delta { earlier, later }
     }
 
     /// Returns the time between the two snapshots, on the monotonic clock.
+    #[inline]
     pub fn span(&self) -> Duration {
         self.later.elapsed().saturating_sub(self.earlier.elapsed())
     }
@@ -34,6 +36,7 @@ impl<'a> Delta<'a> {
     ///
     /// # Errors
     /// Returns an error if the later snapshot has no counter with that name.
+    #[inline]
     pub fn counter(&self, name: &str) -> Result<u64, Error> {
         self.counter_with(name, &[])
     }
@@ -42,6 +45,7 @@ impl<'a> Delta<'a> {
     ///
     /// # Errors
     /// Returns an error if the later snapshot has no such series.
+    #[inline]
     pub fn counter_with(&self, name: &str, labels: &[(&str, &str)]) -> Result<u64, Error> {
         let (integer, float) = self.increases(name, labels)?;
         Ok(integer.wrapping_add(float as u64))
@@ -51,6 +55,7 @@ impl<'a> Delta<'a> {
     ///
     /// # Errors
     /// Returns an error if the later snapshot has no counter with that name.
+    #[inline]
     pub fn float_counter(&self, name: &str) -> Result<f64, Error> {
         self.float_counter_with(name, &[])
     }
@@ -60,12 +65,14 @@ impl<'a> Delta<'a> {
     ///
     /// # Errors
     /// Returns an error if the later snapshot has no such series.
+    #[inline]
     pub fn float_counter_with(&self, name: &str, labels: &[(&str, &str)]) -> Result<f64, Error> {
         self.increases(name, labels).map(|(integer, float)| integer as f64 + float)
     }
 
     /// Returns the total increase of the matching integer counters, and that of the matching float
     /// counters. A metric has only one type, so at least one of the two is zero.
+    #[inline]
     fn increases(&self, name: &str, labels: &[(&str, &str)]) -> Result<(u64, f64), Error> {
         // This call only checks that a matching series exists.
         self.later.float_counter_with(name, labels)?;
@@ -91,6 +98,7 @@ impl<'a> Delta<'a> {
     ///
     /// # Errors
     /// Returns an error if the later snapshot has no counter with that name.
+    #[inline]
     pub fn rate(&self, name: &str) -> Result<f64, Error> {
         let seconds = self.span().as_secs_f64();
         let increase = self.float_counter(name)?;
@@ -101,6 +109,7 @@ impl<'a> Delta<'a> {
     ///
     /// # Errors
     /// Returns an error if the later snapshot has no histogram with that name.
+    #[inline]
     pub fn histogram(&self, name: &str) -> Result<HistogramSnapshot, Error> {
         self.histogram_with(name, &[])
     }
@@ -110,6 +119,7 @@ impl<'a> Delta<'a> {
     ///
     /// # Errors
     /// Returns an error if the later snapshot has no such series.
+    #[inline]
     pub fn histogram_with(
         &self,
         name: &str,
@@ -127,6 +137,7 @@ impl<'a> Delta<'a> {
         Ok(total)
     }
 
+    #[inline]
     fn earlier_value(
         &self,
         definition: &'a Definition,
@@ -137,6 +148,7 @@ impl<'a> Delta<'a> {
 }
 
 /// Implements [`value_before`](super::SnapshotExt::value_before).
+#[inline]
 pub(super) fn value_before<'a>(earlier: &'a Snapshot, view: &SeriesView<'a>) -> Option<Value<'a>> {
     let SeriesView { definition, layout: series, .. } = *view;
     let from_baseline = |baseline: &'a Baseline| match definition.kind {

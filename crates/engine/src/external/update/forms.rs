@@ -17,6 +17,7 @@ use tachometer_model::snapshot::histogram::parts::{Parts, Sums};
 impl Update<'_> {
     /// Returns the start of a histogram whose buckets differ from those of its `previous` value, or
     /// `None` for any other series.
+    #[inline]
     pub(super) fn start_with_other_buckets(
         &self,
         (value, reported): Reading<'_>,
@@ -44,6 +45,7 @@ impl Update<'_> {
     /// Returns the part of `value` that the new series `key` shares with the other form of its
     /// histogram, if the source had that form after the update `last_update`. `earlier` is the
     /// value of a histogram in that update.
+    #[inline]
     pub(super) fn counted_in_other_form(
         &self,
         key: SeriesKey<'_>,
@@ -91,6 +93,7 @@ impl Update<'_> {
 
     /// Returns the last value of the series `key`, if it was last set after the update `after` and
     /// before this one.
+    #[inline]
     fn last_value(&self, key: SeriesKey<'_>, after: u64) -> Option<Baseline> {
         let mut bytes = Vec::new();
         key.encode_into(&mut bytes);
@@ -106,6 +109,7 @@ impl Update<'_> {
 }
 
 /// Returns the number of values up to `bound`, if `histogram` knows it exactly.
+#[inline]
 fn count_up_to(histogram: &HistogramSnapshot, bound: f64) -> Option<f64> {
     let explicit = histogram.explicit()?;
     let index = explicit.bounds().iter().position(|other| *other == bound)?;
@@ -115,6 +119,7 @@ fn count_up_to(histogram: &HistogramSnapshot, bound: f64) -> Option<f64> {
 /// Returns `current` as it was when it had `count` values with this `sum`, or `None` if it has
 /// fewer. The buckets of the later values are unknown, so they are taken in proportion from all
 /// values since `earlier`.
+#[inline]
 fn rewind(
     current: &HistogramSnapshot,
     earlier: Option<&HistogramSnapshot>,

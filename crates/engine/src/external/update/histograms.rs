@@ -15,6 +15,7 @@ use tachometer_model::external::{Baseline, StoreIndex};
 impl Update<'_> {
     /// Returns the histogram with which the series `NAME_bucket` would conflict, if there is one.
     /// Such buckets can only be [joined](Update::join_histogram) to that histogram.
+    #[inline]
     pub fn histogram_to_join(&self, name: &str) -> Option<Arc<Definition>> {
         self.table.registry.upgrade()?.histogram_to_join(name)
     }
@@ -40,6 +41,7 @@ impl Update<'_> {
     }
 
     /// Returns the previous value of the histogram series `key`.
+    #[inline]
     fn last_histogram(&mut self, key: SeriesKey<'_>) -> Option<&HistogramSnapshot> {
         key.encode_into(&mut self.key);
         match self.table.series.get(&self.key[..])?.store_index {
@@ -50,6 +52,7 @@ impl Update<'_> {
 
     /// Converts `histogram` if it belongs to a metric with a different bucket layout. Returns that
     /// metric's definition and the converted histogram.
+    #[inline]
     pub(super) fn reshape_if_needed(
         &mut self,
         key: SeriesKey<'_>,
@@ -103,6 +106,7 @@ impl Update<'_> {
 impl Table {
     /// If the refused `series` is a histogram, prepares the next update to publish it in a form
     /// that the registry accepts.
+    #[inline]
     pub(super) fn adapt_histogram(
         &mut self,
         registry: &Registry,

@@ -26,38 +26,45 @@ pub struct HistogramIncrease {
 
 impl HistogramIncrease {
     /// Returns the number of values.
+    #[inline]
     pub fn count(&self) -> u64 {
         self.count
     }
 
     /// Returns the sum of the values, in the exported unit.
+    #[inline]
     pub fn sum(&self) -> f64 {
         self.sum
     }
 
     /// Returns the sum that the histogram had before these values, in the exported unit.
+    #[inline]
     pub fn earlier_sum(&self) -> f64 {
         self.earlier_sum
     }
 
     /// Returns the number of values up to each bound of a float histogram. It is empty for other
     /// histograms.
+    #[inline]
     pub fn cumulative(&self) -> &[u64] {
         &self.cumulative
     }
 
     /// Returns `true` if the [HDR buckets](HistogramIncrease::octaves) hold all of the values.
+    #[inline]
     pub fn is_hdr_complete(&self) -> bool {
         self.hdr_count == self.count
     }
 
     /// Returns the power-of-two bucket ranges in ascending order, each with all of its counts. The
     /// counts of a range may all be zero.
+    #[inline]
     pub fn octaves(&self) -> impl DoubleEndedIterator<Item = (usize, &[u64])> + Clone {
         self.octaves.iter().map(|(octave, cells)| (*octave, &self.cells[cells.clone()]))
     }
 
     /// Sets the increase to all values of `now`.
+    #[inline]
     pub fn set_whole(&mut self, now: &HistogramSnapshot) {
         self.clear_hdr();
         for (octave, cells) in now.bucket_counts().octaves() {
@@ -74,6 +81,7 @@ impl HistogramIncrease {
 
     /// Sets the increase to the values recorded since `earlier`, or to all values of `now` if the
     /// histogram is new or was reset.
+    #[inline]
     pub(super) fn set(
         &mut self,
         now: &HistogramSnapshot,
@@ -87,6 +95,7 @@ impl HistogramIncrease {
     }
 
     /// Sets the increase to `now` minus `earlier`. Returns `false` if the histogram was reset.
+    #[inline]
     fn subtract(&mut self, now: &HistogramSnapshot, earlier: &HistogramSnapshot) -> bool {
         // A histogram switches to a finer unit when it records its first duration. If that happened
         // since `earlier`, convert `earlier` to the new unit.
@@ -111,6 +120,7 @@ impl HistogramIncrease {
         }
     }
 
+    #[inline]
     fn subtract_explicit(&mut self, now: &ExplicitBuckets, earlier: &ExplicitBuckets) -> bool {
         if !now.continues(earlier) {
             return false;
@@ -127,6 +137,7 @@ impl HistogramIncrease {
     }
 
     /// Subtracts the HDR buckets. Returns `false` if a count decreased.
+    #[inline]
     fn subtract_hdr(&mut self, now: &HistogramSnapshot, earlier: &HistogramSnapshot) -> bool {
         self.clear_hdr();
         if now.counts().is_clone_of(earlier.counts()) {
@@ -154,6 +165,7 @@ impl HistogramIncrease {
         earlier_octaves.next().is_none()
     }
 
+    #[inline]
     fn clear_hdr(&mut self) {
         self.hdr_count = 0;
         self.octaves.clear();

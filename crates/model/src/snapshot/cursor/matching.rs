@@ -64,6 +64,7 @@ pub(crate) struct Matching {
 
 impl Matching {
     /// Compares two layouts, unless the previous call compared the same two.
+    #[inline]
     pub(crate) fn update(&mut self, earlier: &Layout, later: &Layout) {
         if self.earlier_layout_id == earlier.id && self.later_layout_id == later.id {
             return;
@@ -101,6 +102,7 @@ impl Matching {
     }
 
     /// Matches the series of two unrelated layouts, which are both sorted by name and labels.
+    #[inline]
     fn match_by_walking(&mut self, earlier: &Layout, later: &Layout) {
         self.scalars.reset(later.scalars, |_| None);
         self.histograms.reset(later.histograms, |_| None);
@@ -159,6 +161,7 @@ impl Matching {
     }
 
     /// Records the `earlier` index of the value of `series`, or `None` if the series is new.
+    #[inline]
     fn set_earlier_index(
         &mut self,
         definition: &Definition,
@@ -174,6 +177,7 @@ impl Matching {
     }
 
     /// Records the value from which `series` counts, which `earlier` lacks.
+    #[inline]
     fn mark_started(&mut self, earlier: &Layout, definition: &Definition, series: &SeriesLayout) {
         let baseline = match series.count_from(definition, earlier) {
             CountFrom::Earlier(metric, same) if is_same_type(metric, definition) => {
@@ -194,6 +198,7 @@ impl Matching {
         }
     }
 
+    #[inline]
     fn mark_ended(
         &mut self,
         earlier: &Layout,
@@ -210,6 +215,7 @@ impl Matching {
     }
 
     /// The series that have ended, in the order of the earlier layout.
+    #[inline]
     pub(crate) fn ended(&self) -> &[EndedSeries] {
         &self.ended
     }
@@ -221,6 +227,7 @@ impl Matching {
     }
 
     /// The earlier index of the histogram at `index`, or `None` if its series is new.
+    #[inline]
     pub(super) fn earlier_histogram(&self, index: usize) -> Option<usize> {
         self.earlier_index(&self.histograms, index)
     }
@@ -234,11 +241,13 @@ impl Matching {
     }
 
     /// The baseline of a new counter, or `None` if it counts from zero.
+    #[inline]
     pub(super) fn baseline_count(&self, index: usize) -> Option<u64> {
         self.scalars.baselines.get(&index).copied()
     }
 
     /// The baseline of a new histogram, or `None` if it counts from zero.
+    #[inline]
     pub(super) fn baseline_histogram(&self, index: usize) -> Option<&Arc<HistogramSnapshot>> {
         self.histograms.baselines.get(&index)
     }
@@ -246,11 +255,13 @@ impl Matching {
 
 /// Whether values of the two definitions can be subtracted from each other. The units of histograms
 /// may differ, because a histogram's unit can change when it records its first duration.
+#[inline]
 fn is_same_type(left: &Definition, right: &Definition) -> bool {
     left.kind == right.kind && (left.unit == right.unit || is_histogram(left.kind))
 }
 
 /// The series of `layout` that has the name, labels, type and identity of `series`.
+#[inline]
 fn find_same<'a>(
     layout: &'a Layout,
     definition: &Definition,
