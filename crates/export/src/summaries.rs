@@ -7,13 +7,13 @@
 
 use crate::number::{canonical_bound, exported_value};
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 use tachometer_engine::columns::{
     FamilyLayout, Layout, SeriesLayout, SnapshotExt as _, is_histogram, is_summary,
 };
 use tachometer_engine::naming::Labels;
 use tachometer_engine::{Definition, Kind, Snapshot, Unit};
 use tachometer_support::sort;
+use tachometer_support::sorted_map::SortedMap;
 
 const QUANTILE: &str = "quantile";
 
@@ -23,7 +23,7 @@ pub(crate) struct Summaries {
     /// The summaries, in the order of the layout.
     pub(crate) all: Vec<Summary>,
     /// Maps the index of each family that is part of a summary to that summary's index in `all`.
-    members: BTreeMap<usize, usize>,
+    members: SortedMap<usize, usize>,
 }
 
 #[derive(Debug)]

@@ -8,7 +8,6 @@ use super::rejected::{HELP as REJECTED_HELP, NAME as REJECTED};
 use super::scrape::{Output, Resumable};
 use super::summaries::find_sum_and_count;
 use super::{Encoder, Sink};
-use std::collections::HashSet;
 use std::io;
 use std::sync::Arc;
 use tachometer_engine::columns::{
@@ -114,9 +113,14 @@ fn write_tail(out: &mut Vec<u8>, snapshot: &Snapshot) {
 fn render_all(builder: &mut LinesBuilder<'_, '_>, layout: &Layout) -> io::Result<()> {
     let families = &layout.families;
     let sum_and_count_of = |family| find_sum_and_count(families, family).into_iter().flatten();
-    let sums_and_counts: HashSet<usize> = families.iter().flat_map(sum_and_count_of).collect();
+    let mut is_sum_or_count = vec![false; families.len()];
+    for family in families {
+        for index in sum_and_count_of(family) {
+            is_sum_or_count[index] = true;
+        }
+    }
     for (index, family) in families.iter().enumerate() {
-        if sums_and_counts.contains(&index) {
+        if is_sum_or_count[index] {
             continue;
         }
         let has_header = !is_sample_of_another(&family.definition.name, layout);

@@ -18,8 +18,8 @@ use crate::limits::MANY_HISTOGRAMS;
 use crate::record::{list_ref_table, prepare_thread};
 use crate::shared::Shared;
 use crate::slot_set::HISTOGRAM_CELLS;
+use crate::sorted_list::SortedList;
 use crate::storage::layout::{SLOTS_PER_PAGE, SlotCounts, cell_offset};
-use std::collections::BTreeMap;
 use std::sync::Weak;
 use std::sync::atomic::Ordering;
 
@@ -75,7 +75,7 @@ pub struct Slots {
     /// The maximum number of bytes that the buckets of all histograms together can need in a pool.
     worst_case_pool_bytes: usize,
     /// The first slot of each free range, by class and length.
-    free: BTreeMap<(Class, usize), Vec<usize>>,
+    free: SortedList<(Class, usize), Vec<usize>>,
     /// The arguments of the last call of [`Slots::repartition_free`], or `None` if a range has been
     /// freed since.
     last_partition: Option<(Class, usize)>,
@@ -88,7 +88,7 @@ impl Slots {
         Slots {
             used: SlotCounts { scalars: SINK + 1, histograms: 0 },
             worst_case_pool_bytes: 0,
-            free: BTreeMap::new(),
+            free: SortedList::new(),
             last_partition: None,
             watchers: Vec::new(),
         }
@@ -186,12 +186,12 @@ impl Slots {
     fn set_aside_single_scalars(&mut self) {
         let singles = (Class::Scalar, 1);
         if self.used.scalars >= 8 * SLOTS_PER_PAGE
-            && self.free.get(&singles).is_none_or(Vec::is_empty)
+            && self.free.get_mut(&singles).is_none_or(|slots| slots.is_empty())
             && let Ok(SlotRange { slot, len, .. }) =
                 self.allocate_unprepared(Class::Scalar, SLOTS_PER_PAGE)
         {
             self.last_partition = None;
-            self.free.entry(singles).or_default().extend((slot..slot + len).rev());
+            self.free.get_or_insert_with(singles, Vec::new).extend((slot..slot + len).rev());
         }
     }
 
@@ -310,7 +310,7 @@ impl Slots {
         }
         // The first slot and the length of each free range.
         let mut free: Vec<(usize, usize)> = Vec::new();
-        for ((_, len), slots) in self.free.range_mut((class, 0)..(class, usize::MAX)) {
+        for ((_, len), slots) in self.free.iter_mut().filter(|((other, _), _)| *other == class) {
             free.extend(slots.drain(..).map(|slot| (slot, *len)));
         }
         free.sort_unstable();
@@ -323,7 +323,7 @@ impl Slots {
         for (mut slot, mut remaining) in free {
             while remaining > 0 {
                 let piece = remaining.min(len);
-                self.free.entry((class, piece)).or_default().push(slot);
+                self.free.get_or_insert_with((class, piece), Vec::new).push(slot);
                 slot += piece;
                 remaining -= piece;
             }
@@ -333,7 +333,7 @@ impl Slots {
     /// Makes a range available again, after a cut has reset its values.
     pub(crate) fn recycle(&mut self, range: SlotRange) {
         self.last_partition = None;
-        self.free.entry((range.class, range.len)).or_default().push(range.slot);
+        self.free.get_or_insert_with((range.class, range.len), Vec::new).push(range.slot);
     }
 }
 

@@ -12,9 +12,9 @@ use crate::error::Error;
 use crate::limits::{MAX_ADAPTER_BUCKETS, MAX_BUCKETS, MAX_HELP_BYTES};
 use crate::names::check_metric_name;
 use crate::unit::{NANOS_PER_SECOND, TIME_UNITS, unit_suffix};
-use std::collections::BTreeMap;
 use std::fmt;
 use tachometer_kernel::histogram::Shape;
+use tachometer_support::sorted_map::SortedMap;
 use tachometer_support::sync::ForkLock;
 
 /// The largest bound for which a float histogram's HDR buckets store billionths of its unit. With a
@@ -104,10 +104,11 @@ impl Buckets {
     ///
     /// Each distinct list is stored once and never freed.
     pub fn computed(bounds: &[f64]) -> Buckets {
-        static LISTS: ForkLock<BTreeMap<Vec<u64>, &'static [f64]>> = ForkLock::new(BTreeMap::new());
+        static LISTS: ForkLock<SortedMap<Vec<u64>, &'static [f64]>> =
+            ForkLock::new(SortedMap::new());
         let bits = bounds.iter().map(|bound| bound.to_bits()).collect();
         let mut lists = LISTS.lock();
-        Buckets::Fixed(lists.entry(bits).or_insert_with(|| bounds.to_vec().leak()))
+        Buckets::Fixed(lists.get_or_insert_with(bits, || bounds.to_vec().leak()))
     }
 
     /// Returns the bounds for a histogram of `unit`.

@@ -1,7 +1,7 @@
 //! Sorting that adds little code to a program.
 //!
 //! Each call of a slice's sorting methods compiles a sort of its own, which takes about 8 KB. So does
-//! each `collect` into a `BTreeMap`. The functions here share one sort, at the price of an allocation and
+//! each `collect` into a `BTreeMap`. Most functions here share one sort, at the price of an allocation and
 //! of an indirect call for each comparison. Use them wherever sorting takes a negligible part of the time.
 
 use std::cmp::Ordering;
@@ -23,6 +23,17 @@ pub fn sort_by<T>(items: &mut [T], compare: impl Fn(&T, &T) -> Ordering) {
     }
     let order = sorted_indices(items.len(), &|a, b| compare(&items[a], &items[b]));
     permute(order, &mut |a, b| items.swap(a, b));
+}
+
+/// Like [`slice::sort`], for a few dozen items at most, such as the labels of a series. It does not
+/// allocate, and is the algorithm that the standard sorts use for short lists.
+pub fn insertion_sort<T: Ord>(items: &mut [T]) {
+    for mut index in 1..items.len() {
+        while index > 0 && items[index] < items[index - 1] {
+            items.swap(index - 1, index);
+            index -= 1;
+        }
+    }
 }
 
 /// Returns the indices below `len` in a stable order.
@@ -67,6 +78,9 @@ mod tests {
                 let mut items = Vec::from_iter((0..len).map(item));
                 let mut expected = items.clone();
                 expected.sort_by_key(|(key, _)| *key);
+                let mut inserted = items.clone();
+                super::insertion_sort(&mut inserted);
+                assert_eq!(inserted, expected);
                 super::sort_by_key(&mut items, |(key, _)| *key);
                 assert_eq!(items, expected);
             }

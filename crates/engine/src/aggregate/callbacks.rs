@@ -15,7 +15,6 @@ use crate::limits::{CALLBACK_TIMEOUT, MAX_BLOCKED_CALLBACKS};
 use crate::logging::Level;
 use crate::registry::{Callback, SharedHooks};
 use std::cell::Cell;
-use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
@@ -249,7 +248,9 @@ impl Callbacks {
         }
         let names = self.blocked.iter().map(|(callback, _)| callback.name());
         let unnamed = "a built-in collector or a `before_snapshots` callback";
-        let names: BTreeSet<_> = sort::inserted(names.map(|name| name.unwrap_or(unnamed)));
+        let mut names = Vec::from_iter(names.map(|name| name.unwrap_or(unnamed)));
+        sort::sort(&mut names);
+        names.dedup();
         let limit_note = if self.blocked.len() >= MAX_BLOCKED_CALLBACKS {
             "; too many are blocked to call any other callback"
         } else {

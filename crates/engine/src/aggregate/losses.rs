@@ -227,9 +227,11 @@ impl FullFamilies {
 }
 
 /// Lists the first five `names` and counts the rest, as in `a, b, c, d, e and 2 more`.
-pub(super) fn format_names<'a>(mut names: impl Iterator<Item = &'a str>) -> String {
-    let first = names.by_ref().take(5).collect::<Vec<_>>().join(", ");
-    match names.count() {
+pub(super) fn format_names<'a>(names: impl Iterator<Item = &'a str>) -> String {
+    let names = Vec::from_iter(names);
+    let (first, rest) = names.split_at(names.len().min(5));
+    let first = first.join(", ");
+    match rest.len() {
         0 => first,
         more => format!("{first} and {more} more"),
     }

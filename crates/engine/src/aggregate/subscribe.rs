@@ -3,10 +3,11 @@
 
 use crate::Snapshot;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::{Arc, Weak, mpsc};
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 use tachometer_kernel::{HAS_THREADS, spawn_thread};
 use tachometer_support::sync::Mutex;
+use tachometer_support::worker::Mailbox;
 
 /// Receives every snapshot until it is dropped.
 pub trait Subscriber: Send + Sync {
@@ -63,32 +64,49 @@ impl Subscribers {
             return subscribers.iter().filter(|subscriber| !subscriber.finish(timeout)).count()
                 == 0;
         }
-        let start = Instant::now();
-        let (sender, receiver) = mpsc::channel();
+        let deadline = Instant::now().checked_add(timeout);
         let subscribers = self.live_subscribers();
-        let mut unfinished = subscribers.len();
+        let count = subscribers.len();
+        let progress = Mailbox::<Progress>::default();
         for subscriber in subscribers {
-            let sender = sender.clone();
+            let report = Report { progress: progress.clone(), has_succeeded: false };
             let finish = move || {
                 // Drop the subscriber first, also in a panic. Otherwise it could hold a history's
                 // directory after the caller has returned and dropped its own reference.
+                let mut report = report;
                 let has_succeeded = {
                     let subscriber = subscriber;
                     subscriber.finish(timeout)
                 };
-                let _ = sender.send(has_succeeded);
+                report.has_succeeded = has_succeeded;
+                drop(report);
             };
-            // If the thread panics or cannot be spawned, the subscriber remains unfinished.
+            // If the thread panics or cannot be spawned, it reports a failure.
             let _ = spawn_thread("tachometer-finish", finish);
         }
-        drop(sender);
-        loop {
-            match receiver.recv_timeout(timeout.saturating_sub(start.elapsed())) {
-                Ok(has_succeeded) => unfinished -= usize::from(has_succeeded),
-                Err(mpsc::RecvTimeoutError::Disconnected) => return unfinished == 0,
-                Err(mpsc::RecvTimeoutError::Timeout) => return false,
-            }
-        }
+        progress.wait_while(progress.lock(), deadline, |now| now.ended < count).succeeded == count
+    }
+}
+
+/// Counts the calls of [`Subscriber::finish`].
+#[derive(Default)]
+struct Progress {
+    ended: usize,
+    succeeded: usize,
+}
+
+/// Adds the outcome of one call to the [`Progress`] when it is dropped.
+struct Report {
+    progress: Mailbox<Progress>,
+    has_succeeded: bool,
+}
+
+impl Drop for Report {
+    fn drop(&mut self) {
+        self.progress.update(|progress| {
+            progress.ended += 1;
+            progress.succeeded += usize::from(self.has_succeeded);
+        });
     }
 }
 

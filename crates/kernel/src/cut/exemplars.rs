@@ -64,7 +64,7 @@ impl Exemplars {
     pub(super) fn latest(
         &mut self,
         now: Duration,
-        bucket_of: impl Fn(u64) -> usize,
+        bucket_of: &dyn Fn(u64) -> usize,
     ) -> Option<Arc<[Exemplar]>> {
         if !self.pending.is_empty() {
             let previous = self.latest.as_deref().unwrap_or_default();

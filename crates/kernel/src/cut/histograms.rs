@@ -253,6 +253,6 @@ impl Histograms {
         now: Duration,
         bucket_of: impl Fn(u64) -> usize,
     ) -> Option<Arc<[Exemplar]>> {
-        self.by_slot.get_mut(slot)?.exemplars.as_mut()?.latest(now, bucket_of)
+        self.by_slot.get_mut(slot)?.exemplars.as_mut()?.latest(now, &bucket_of)
     }
 }

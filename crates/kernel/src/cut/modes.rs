@@ -12,7 +12,7 @@ use crate::buffer::{buckets, journal};
 use crate::domain::domain;
 use crate::shard::Shard;
 use crate::storage::layout::DESCRIPTOR_BYTES;
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::time::Duration;
 
@@ -142,11 +142,16 @@ impl Modes {
 
 /// Returns the size of the buckets for the unread entries of a journal, unless it exceeds `limit`.
 fn bucket_bytes(buffer: StampedBuffer, limit: usize) -> Option<usize> {
-    let (mut histograms, mut blocks, mut bytes) = (BTreeSet::new(), BTreeSet::new(), 0);
+    // For each histogram, one bit for each power of two that has a value.
+    let mut blocks_by_slot = BTreeMap::<usize, u64>::new();
+    let mut bytes = 0;
     journal::peek(buffer.ptr(), |slot, value, _| {
-        if blocks.insert((slot, (value | 1).ilog2())) {
+        let blocks = blocks_by_slot.entry(slot).or_insert(0);
+        let block = 1 << (value | 1).ilog2();
+        if *blocks & block == 0 {
             bytes += buckets::local_block_bytes(domain().shape(slot), value);
-            bytes += if histograms.insert(slot) { DESCRIPTOR_BYTES } else { 0 };
+            bytes += if *blocks == 0 { DESCRIPTOR_BYTES } else { 0 };
+            *blocks |= block;
         }
         if bytes > limit { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     });

@@ -17,11 +17,11 @@ use crate::domain::domain;
 use crate::epoch::parity;
 use crate::shard::{FAULTED_JOURNAL_BYTES, TRIMMING};
 use crate::shared::Shared;
+use crate::sorted_list::SortedList;
 use crate::storage::layout::{
     HEADER_BYTES, JOURNAL, JOURNAL_BYTES, SLOTS_PER_PAGE, cell_offset, descriptor_link_offset,
     mark_offset,
 };
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// A buffer is idle after this many cuts without use. A busy thread uses each of its buffers in
@@ -160,18 +160,18 @@ impl BufferUsage {
 #[derive(Debug)]
 pub(super) struct Residency {
     /// The buffers that may have memory to release, by [`StampedBuffer::key`].
-    buffers: BTreeMap<(usize, usize), BufferUsage>,
+    buffers: SortedList<(usize, usize), BufferUsage>,
     /// Whether each shared pool has been used since it was last trimmed.
     is_shared_pool_used: [bool; 2],
 }
 
 impl Residency {
     pub(super) const fn new() -> Self {
-        Residency { buffers: BTreeMap::new(), is_shared_pool_used: [false; 2] }
+        Residency { buffers: SortedList::new(), is_shared_pool_used: [false; 2] }
     }
 
     fn usage(&mut self, buffer: StampedBuffer, cut: u64, now: Duration) -> &mut BufferUsage {
-        self.buffers.entry(buffer.key()).or_insert(BufferUsage {
+        self.buffers.get_or_insert_with(buffer.key(), || BufferUsage {
             buffer,
             last_cut: cut,
             last_read: now,
@@ -256,7 +256,11 @@ impl Residency {
             return;
         }
 
-        let recording = self.buffers.values().filter(|usage| !usage.is_thread_idle(cut));
+        let recording = self
+            .buffers
+            .iter_mut()
+            .map(|(_, usage)| usage)
+            .filter(|usage| !usage.is_thread_idle(cut));
         let spare: usize = recording.map(|usage| usage.resident.beyond(usage.needed(cut))).sum();
         let mut budget = MAX_SPARE_BYTES.saturating_sub(spare);
         // The buffers that are in use come first.

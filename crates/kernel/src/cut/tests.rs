@@ -40,7 +40,7 @@ fn the_largest_new_exemplar_of_a_magnitude_replaces_the_old_one() {
         for &value in values.iter() {
             exemplars.add(TracedValue::new(value, trace_id, span_id));
         }
-        exemplars.latest(Duration::from_secs(time), |_| 0)
+        exemplars.latest(Duration::from_secs(time), &|_| 0)
     };
     assert_eq!(latest(&[], 0), None);
     // A magnitude is a power-of-two range, so 4, 5, 6 and 7 have the same magnitude.

@@ -204,9 +204,22 @@ impl CellVec {
 impl PartialEq for CellVec {
     fn eq(&self, other: &Self) -> bool {
         any_width!(CellVec, self, left => any_width!(CellVec, other, right => {
-            left.iter().map(|count| count.get()).eq(right.iter().map(|count| count.get()))
+            have_equal_counts(left, right)
         }))
     }
 }
 
 impl Eq for CellVec {}
+
+/// Compares cells of one pair of widths. It is compiled 16 times, so it uses no iterator adapters.
+fn have_equal_counts<A: Cell, B: Cell>(left: &[A], right: &[B]) -> bool {
+    if left.len() != right.len() {
+        return false;
+    }
+    for index in 0..left.len() {
+        if left[index].get() != right[index].get() {
+            return false;
+        }
+    }
+    true
+}

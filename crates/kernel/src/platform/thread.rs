@@ -19,6 +19,8 @@ pub(crate) fn spawn<T: Send + 'static>(
     name: &str,
     run: impl FnOnce() -> T + Send + 'static,
 ) -> std::io::Result<JoinHandle<T>> {
+    // Without the box, the standard library's code for a thread is compiled for each closure.
+    let run: Box<dyn FnOnce() -> T + Send> = Box::new(run);
     #[cfg(all(unix, not(miri)))]
     let _blocked = BlockedSignals::new();
     Builder::new().name(name.to_owned()).spawn(run)

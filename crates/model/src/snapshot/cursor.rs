@@ -23,6 +23,7 @@ pub(super) use matching::Matching;
 use super::{HistogramSnapshot, Snapshot};
 use crate::Kind;
 use crate::definition::is_histogram;
+#[cfg(feature = "outgoing")]
 use crate::labels::Labels;
 use crate::layout::Layout;
 use std::sync::Arc;

@@ -22,6 +22,7 @@ use crate::{Definition, Kind, Precision, Unit};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tachometer_support::sort;
+use tachometer_support::sorted_map::SortedMap;
 
 /// The final values of removed series, by name and labels. If several counters or histograms had
 /// the same labels one after another, their values are summed. For gauges, the last value is kept.
@@ -262,9 +263,9 @@ fn is_internal_counter(definition: &Definition) -> bool {
 /// Such series are registered together, so they are recognized by their shared registration ID. A
 /// series that was registered alone is kept.
 fn remove_zero_series(family: &mut FamilyDraft, scalars: &[u64]) {
-    let mut registration_sizes: BTreeMap<u64, usize> = BTreeMap::new();
+    let mut registration_sizes: SortedMap<u64, usize> = SortedMap::new();
     for member in &family.series {
-        *registration_sizes.entry(member.registration_id).or_default() += 1;
+        *registration_sizes.get_or_default(member.registration_id) += 1;
     }
     family.series.retain(|member| {
         scalars[member.value_index] > 0 || registration_sizes[&member.registration_id] == 1

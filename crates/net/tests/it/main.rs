@@ -8,4 +8,5 @@ mod failover;
 mod server;
 #[cfg(all(unix, feature = "client"))]
 mod unix_socket;
+#[cfg(feature = "client")]
 mod url;

@@ -7,7 +7,7 @@ use crate::limits::MAX_LABEL_VALUE_BYTES;
 use crate::logging::{Level, log_message};
 use crate::options::Encoding;
 use std::borrow::Cow;
-use std::collections::BTreeSet;
+use tachometer_support::sorted_map::SortedMap;
 
 impl Encoding {
     /// Returns the encoding of the label at `index`. `encodings` is empty if all labels are
@@ -27,8 +27,8 @@ impl Encoding {
     /// Checks that the variants of an enum label have distinct texts. `label` is the label's name.
     pub(super) fn check(self, label: &str) -> Result<(), Error> {
         let Encoding::OneOf(texts, _) = self else { return Ok(()) };
-        let mut seen = BTreeSet::new();
-        match texts.iter().find(|text| !seen.insert(**text)) {
+        let mut seen = SortedMap::new();
+        match texts.iter().find(|text| seen.insert(**text, ()).is_some()) {
             Some(text) => Err(Error::InvalidSetting {
                 setting: "labels",
                 reason: format!(

@@ -59,7 +59,7 @@ fn a_stuck_thread_is_remembered_until_it_finishes_its_update() {
         let mut stuck = waiter.wait(&buffers, 1, Duration::ZERO, || ());
         let keys: Vec<_> =
             (0..2).filter(|&index| states[index] != 0).map(|index| (0, index)).collect();
-        assert_eq!(waiter.buffers.keys().copied().collect::<Vec<_>>(), keys);
+        assert_eq!(waiter.buffers.iter_mut().map(|(key, _)| *key).collect::<Vec<_>>(), keys);
         assert_eq!((stuck.len(), stuck.poll(1)), (keys.len(), !keys.is_empty()));
     }
 }
