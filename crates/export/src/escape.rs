@@ -26,6 +26,7 @@ pub fn json_string(text: &str, mut push: impl FnMut(&str)) {
 }
 
 /// Appends `text` as a JSON string.
+#[inline]
 pub(crate) fn json(out: &mut Vec<u8>, text: &str) {
     json_string(text, |part| out.extend_from_slice(part.as_bytes()));
 }
@@ -64,6 +65,7 @@ pub(crate) fn prometheus_help(out: &mut Vec<u8>, text: &str) {
 }
 
 /// Like [`prometheus_help`], but also escapes double quotes, as in a Prometheus label value.
+#[inline]
 pub(crate) fn prometheus_value(out: &mut Vec<u8>, text: &str) {
     prometheus(out, text, true);
 }
@@ -80,6 +82,7 @@ fn prometheus(out: &mut Vec<u8>, text: &str, escape_quotes: bool) {
 }
 
 /// Writes `bytes` as lower-case hexadecimal, two digits per byte.
+#[inline]
 pub(crate) fn hex(out: &mut [u8], bytes: &[u8]) {
     const DIGITS: &[u8; 16] = b"0123456789abcdef";
     for (pair, byte) in out.chunks_exact_mut(2).zip(bytes) {

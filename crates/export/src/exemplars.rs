@@ -13,6 +13,7 @@ pub(crate) const SPAN_ID: &str = "span_id";
 
 /// Returns the latest exemplar in the bucket of `family` at `index`. An `index` past the last bound
 /// selects the `+Inf` bucket.
+#[inline]
 pub(crate) fn latest_in_bucket(
     exemplars: &[Exemplar],
     family: &FamilyLayout,
@@ -31,11 +32,13 @@ pub(crate) fn latest_in_bucket(
 
 /// Lowers the value of `exemplar` to the bound of the bucket that counts it, which is at `index`.
 /// OpenMetrics requires an exemplar to be within its bucket.
+#[inline]
 pub(crate) fn within_bucket(exemplar: &Exemplar, family: &FamilyLayout, index: usize) -> Exemplar {
     Exemplar { value: family.limit_to_bucket(exemplar.value, index), ..*exemplar }
 }
 
 /// Returns the trace ID and the span ID in hexadecimal.
+#[inline]
 pub(crate) fn hex_ids(exemplar: &Exemplar) -> ([u8; 32], [u8; 16]) {
     let (mut trace, mut span) = ([0; 32], [0; 16]);
     hex(&mut trace, &exemplar.trace_id);
@@ -44,6 +47,7 @@ pub(crate) fn hex_ids(exemplar: &Exemplar) -> ([u8; 32], [u8; 16]) {
 }
 
 /// Writes `exemplar` as the end of a line of OpenMetrics.
+#[inline]
 pub(crate) fn write_exemplar(out: &mut Vec<u8>, exemplar: &Exemplar, unit: Unit) {
     // Append the labels in one call, because a scrape can contain thousands of exemplars. The IDs
     // overwrite the dots.

@@ -34,10 +34,12 @@ pub(crate) trait WrappingCount: Copy + Default + Into<u64> {
     /// Returns `counts` if they are 32 bits wide.
     fn as_narrow(counts: &[Self]) -> Option<&[u32]>;
 
+    #[inline]
     fn plus(self, count: u64) -> Self {
         Self::truncate(self.into().wrapping_add(count))
     }
 
+    #[inline]
     fn minus(self, other: Self) -> u64 {
         Self::truncate(self.into().wrapping_sub(other.into())).into()
     }
@@ -90,6 +92,7 @@ impl<T: WrappingCount> Buckets<T> {
     ///
     /// The newest values are read from the histogram's log, because merging them into the HDR
     /// buckets would copy all of those.
+    #[inline]
     pub(crate) fn fill(&mut self, histogram: &HistogramSnapshot) {
         let table = Table::get(histogram.precision(), histogram.unit());
         let shape = shape_of(histogram.precision());
@@ -136,6 +139,7 @@ impl<T: WrappingCount> Buckets<T> {
     }
 
     /// Empties the buckets, and makes them cover the indexes from `first` to `last`.
+    #[inline]
     fn reset(&mut self, first: i16, last: i16) {
         (self.zero_count, self.first_index) = (0, first.into());
         let blocks = (i32::from(last) - self.first_index) as usize / BLOCK_LEN + 1;
@@ -161,6 +165,7 @@ impl<T: WrappingCount> Buckets<T> {
     }
 
     /// Adds the HDR buckets of one octave (power-of-two range), by visiting the non-empty ones.
+    #[inline]
     fn add_sparse(&mut self, indexes: &[i16], hdr_counts: &[u8]) {
         const LOW_BITS: u64 = u64::from_le_bytes([0x7F; 8]);
         for (cells, indexes) in hdr_counts.chunks(BLOCK_LEN).zip(indexes.chunks(BLOCK_LEN)) {
@@ -185,6 +190,7 @@ impl<T: WrappingCount> Buckets<T> {
     /// For each HDR bucket, the running total is stored in the corresponding exponential bucket,
     /// overwriting any earlier total. This avoids branching on how many HDR buckets map to each
     /// exponential bucket.
+    #[inline]
     fn add_dense<C: Copy + Into<u64>>(&mut self, table: &Table, ordinal: usize, hdr_counts: &[C]) {
         let sums: &mut [T; SUMS_LEN] = self.sums.first_chunk_mut().expect("`reset` sizes the sums");
         for (chunk, position) in hdr_counts.chunks(CHUNK_LEN).zip((ordinal..).step_by(CHUNK_LEN)) {
@@ -207,12 +213,14 @@ impl<T: WrappingCount> Buckets<T> {
         }
     }
 
+    #[inline]
     fn compute_bitmaps(&mut self) {
         self.bitmaps.clear();
         self.bitmaps.extend(self.counts.chunks(BLOCK_LEN).map(nonzero_bitmap));
     }
 
     /// Makes buckets twice as wide: buckets `2i - 1` and `2i` merge into bucket `i`.
+    #[inline]
     pub(crate) fn coarsen(&mut self) {
         let first = (self.first_index + 1) >> 1;
         let mut len = 0;

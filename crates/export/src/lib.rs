@@ -140,6 +140,7 @@ pub trait Encoder: Send + fmt::Debug {
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()>;
 
     /// Encodes `snapshot` and appends the result to `out`.
+    #[inline]
     fn encode(&mut self, snapshot: &Snapshot, out: &mut Vec<u8>) {
         let mut sink = Sink::memory(out);
         self.encode_into(snapshot, &mut sink).expect("writing to memory cannot fail");
@@ -150,6 +151,7 @@ pub trait Encoder: Send + fmt::Debug {
     /// # Errors
     ///
     /// Returns any error from `writer`.
+    #[inline]
     fn write(
         &mut self,
         snapshot: &Snapshot,
@@ -168,6 +170,7 @@ pub trait Encoder: Send + fmt::Debug {
     }
 
     /// Encodes `snapshot` into a new buffer.
+    #[inline]
     fn to_vec(&mut self, snapshot: &Snapshot) -> Vec<u8> {
         let mut out = Vec::new();
         self.encode(snapshot, &mut out);

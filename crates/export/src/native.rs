@@ -96,6 +96,7 @@ impl NativeWriter {
 
 impl Spans {
     /// See [`NativeWriter::write`].
+    #[inline]
     fn write<T: WrappingCount>(
         &mut self,
         out: &mut Vec<u8>,
@@ -140,6 +141,7 @@ impl Spans {
     }
 
     /// Computes the spans and the deltas of `buckets`.
+    #[inline]
     fn fill<T: WrappingCount>(&mut self, buckets: &Buckets<T>) {
         let Buckets { counts, bitmaps, .. } = buckets;
         let Spans { gaps, deltas, .. } = self;

@@ -75,6 +75,7 @@ pub(crate) fn write_decimal(out: &mut Vec<u8>, value: u128, divisor: u64) {
 }
 
 /// Writes `time` in seconds, with nanosecond precision.
+#[inline]
 pub(crate) fn write_seconds(out: &mut Vec<u8>, time: Duration) {
     write_integer(out, time.as_secs());
     write_fraction(out, time.subsec_nanos().into(), Unit::Nanoseconds.divisor());
@@ -132,6 +133,7 @@ pub(crate) fn write_without_exponent(out: &mut Vec<u8>, value: f64) {
 }
 
 /// Writes the value of a scalar; writes nothing and returns `false` if it is not finite.
+#[inline]
 pub(crate) fn write_if_finite(out: &mut Vec<u8>, bits: u64, kind: Kind, unit: Unit) -> bool {
     if write_count(out, bits, kind, unit) {
         return true;

@@ -75,6 +75,7 @@ impl Quantiles {
     /// Calls `write` with the name and value of the sum, the extremes and the quantiles. Extremes
     /// and quantiles cover the values since `earlier`. They are omitted if there are no such
     /// values, or if some values of a float histogram are missing from its HDR buckets.
+    #[inline]
     pub(crate) fn write_statistics(
         &self,
         histogram: &HistogramSnapshot,

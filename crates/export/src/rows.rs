@@ -90,6 +90,7 @@ impl Rows {
     /// Renders the name and labels of each series of `layout`. If the result for a series is longer
     /// than `max_bytes`, the `collision` label replaces its labels. Returns `false` if the layout
     /// was already rendered.
+    #[inline]
     pub(super) fn render_layout(
         &mut self,
         layout: &Layout,
@@ -131,6 +132,7 @@ impl Rows {
 
 /// Returns one list of rendered bucket bounds for each family, without `+Inf`. The list is empty if
 /// `has_buckets` returns `false` for the family's kind.
+#[inline]
 pub(super) fn bound_texts(
     layout: &Layout,
     has_buckets: impl Fn(Kind) -> bool,
@@ -145,6 +147,7 @@ pub(super) fn bound_texts(
 
 /// Calls `write` for each `static` handle that could not be registered. The arguments are the name
 /// of the series that reports the handle, the handle's index, and its number of updates.
+#[inline]
 pub(super) fn for_each_rejected(
     snapshot: &Snapshot,
     mut write: impl FnMut(SeriesName<'_>, usize, u64),

@@ -76,6 +76,7 @@ pub trait Wire {
     }
 
     /// Writes a Prometheus label: a message with strings in fields 1 and 2.
+    #[inline]
     fn pair(&mut self, field: u32, name: &[u8], value: &[u8]) {
         self.message(field, |out| {
             out.bytes(1, name);
@@ -127,6 +128,7 @@ impl Wire for Vec<u8> {
 }
 
 /// Applies zigzag encoding, which maps integers of small magnitude to small unsigned integers.
+#[inline]
 pub(crate) fn zigzag(value: i64) -> u64 {
     (value << 1 ^ value >> 63) as u64
 }
@@ -140,6 +142,7 @@ pub(crate) const fn varint_len(value: u64) -> usize {
 
 /// Appends varints. Most take one or two bytes, in no predictable pattern, so the loop does not
 /// branch on the length.
+#[inline]
 pub(crate) fn write_varints(out: &mut Vec<u8>, values: &[u64]) {
     const BLOCK_LEN: usize = 128;
     let mut block = [0u8; 2 * BLOCK_LEN + 1];
@@ -203,6 +206,7 @@ impl PaddedBuffer {
     /// The maximum number of values per call to [`PaddedBuffer::short_varints`].
     const MAX_SHORT_VARINTS: usize = 64;
 
+    #[inline]
     pub(crate) fn clear(&mut self) {
         self.len = 0;
     }
@@ -220,6 +224,7 @@ impl PaddedBuffer {
         self.len += write(self.spare());
     }
 
+    #[inline]
     pub(crate) fn as_slice(&self) -> &[u8] {
         &self.bytes[..self.len]
     }

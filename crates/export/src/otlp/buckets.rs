@@ -32,6 +32,7 @@ type HdrBucket = (usize, usize);
 impl Buckets {
     /// Fills at most `limit` buckets from `octaves`, which yields the index and the counts of each
     /// power-of-two range, in ascending order. Returns the first and last non-empty HDR buckets.
+    #[inline]
     pub(super) fn fill<'a>(
         &mut self,
         precision: Precision,
@@ -77,6 +78,7 @@ fn is_occupied(count: &u64) -> bool {
 }
 
 /// Returns the first and last non-empty HDR buckets.
+#[inline]
 pub(super) fn occupied_ends<'a>(
     mut octaves: impl DoubleEndedIterator<Item = (usize, &'a [u64])> + Clone,
 ) -> Option<(HdrBucket, HdrBucket)> {
@@ -139,6 +141,7 @@ const SCALE_COUNT: usize = 16;
 
 impl Table {
     /// Returns the finest table that `fits`, or the coarsest if none does.
+    #[inline]
     fn finest_fitting(
         precision: Precision,
         unit: Unit,

@@ -131,6 +131,7 @@ impl EndMarkers {
 
     /// Keeps the markers whose series' name, kind and labels satisfy `keep`. A summary is
     /// represented by its `_count` series.
+    #[inline]
     fn retain(&mut self, mut keep: impl FnMut(&str, Kind, &Labels) -> bool) {
         self.metrics.retain_mut(|ExtraMetric { definition, points, .. }| {
             points.retain(|point| keep(&definition.name, definition.kind, &point.labels));

@@ -319,6 +319,7 @@ fn write_string_field(out: &mut Vec<u8>, key: &[u8], text: &str) {
 }
 
 /// Writes `prefix` and a 64-bit integer as a string. `prefix` must end with the opening quote.
+#[inline]
 fn write_quoted_integer(out: &mut Vec<u8>, prefix: &[u8], value: impl itoa::Integer) {
     out.extend_from_slice(prefix);
     number::write_integer(out, value);

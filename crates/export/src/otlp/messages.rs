@@ -139,6 +139,7 @@ pub(super) fn write_metric(
 
 /// Writes a `KeyValue` for each label. An empty string is written explicitly, because omitting it
 /// would leave the value unset.
+#[inline]
 pub(super) fn write_attributes<'a>(
     out: &mut Vec<u8>,
     field: u32,

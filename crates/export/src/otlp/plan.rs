@@ -102,6 +102,7 @@ pub(super) trait Format {
 
     /// Copies the cached point of an unchanged histogram and updates its timestamps. Returns
     /// `false` on a cache miss.
+    #[inline]
     fn copy_unchanged(&self, _: &mut Vec<u8>, _: &Snapshot, _: &Point, _time_ns: u64) -> bool {
         false
     }
@@ -156,6 +157,7 @@ const COUNT_BYTES: usize = 3;
 const PAIR_BYTES: usize = 20;
 
 impl RequestPlan {
+    #[inline]
     pub(super) fn new(layout: &Layout, settings: &Settings, format: &mut impl Format) -> Self {
         format.begin_layout(settings, layout);
         let RequestPlan { mut metrics, mut points, mut summaries } = RequestPlan::default();
@@ -222,6 +224,7 @@ fn point_bytes(labels: &Labels) -> usize {
 
 /// Splits points into non-empty chunks, one per metric. A `ResourceMetrics` is closed once it has
 /// `Sink::FULL` bytes. A chunk takes at most about half of that, unless a single point is larger.
+#[inline]
 fn split<T>(mut rest: &[T], estimate_bytes: impl Fn(&T) -> usize) -> impl Iterator<Item = &[T]> {
     std::iter::from_fn(move || {
         let mut bytes = 0usize;

@@ -104,6 +104,7 @@ impl ExplicitBuckets<'_> {
 impl HistogramPoint<'_> {
     /// Returns the point's exemplars with their times and values, or `None` if the histogram has no
     /// exemplars.
+    #[inline]
     pub(super) fn exemplars(&self) -> Option<impl Iterator<Item = (u64, Number, &Exemplar)>> {
         let exemplars = self.snapshot.columns().exemplars[self.value_index].as_ref()?;
         Some(exemplars.iter().filter_map(|exemplar| {
@@ -147,6 +148,7 @@ pub(super) struct SplitPoint {
 
 impl<F: Format> RequestWriter<'_, F> {
     /// Writes the whole request.
+    #[inline]
     pub(super) fn write(&mut self, markers: &EndMarkers, sink: &mut Sink<'_>) -> io::Result<()> {
         let RequestWriter { plan, snapshot, .. } = *self;
         let time_ns = nanoseconds(snapshot.unix_time());
@@ -261,6 +263,7 @@ impl<F: Format> RequestWriter<'_, F> {
             .map_or(point.created_ns, nanoseconds)
     }
 
+    #[inline]
     fn write_histogram(&mut self, out: &mut Vec<u8>, metric: &Metric, point: &Point) {
         let RequestWriter { snapshot, diff, .. } = *self;
         let time_ns = nanoseconds(snapshot.unix_time());

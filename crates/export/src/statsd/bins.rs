@@ -13,6 +13,7 @@ use tachometer_engine::columns::shape_of;
 /// the weighted mean of their midpoints.
 ///
 /// `octaves` yields the index and the bucket counts of each power-of-two range, in ascending order.
+#[inline]
 pub(super) fn by_bucket<'a>(
     precision: Precision,
     octaves: impl Iterator<Item = (usize, &'a [u64])> + Clone,
@@ -34,6 +35,7 @@ pub(super) fn by_bucket<'a>(
 
 /// Like [`by_bucket`], but divides the sorted observations evenly among the lines, so that counts
 /// differ by at most one.
+#[inline]
 pub(super) fn by_rank<'a>(
     precision: Precision,
     octaves: impl Iterator<Item = (usize, &'a [u64])> + Clone,
@@ -64,6 +66,7 @@ pub(super) fn by_rank<'a>(
 /// Returns the lines in bit-reversed order, so that any run of consecutive lines is spread over the
 /// whole distribution. The two halves of `lines` are also swapped, so that the last line comes from
 /// the middle. With eight lines, the order would be 4, 0, 6, 2, 5, 1, 7, 3.
+#[inline]
 pub(super) fn bit_reversed<T: Copy>(lines: &[T; MAX_STATSD_LINES]) -> impl Iterator<Item = T> {
     const { assert!(MAX_STATSD_LINES.is_power_of_two()) };
     let unused_bits = usize::BITS - MAX_STATSD_LINES.ilog2();
@@ -73,6 +76,7 @@ pub(super) fn bit_reversed<T: Copy>(lines: &[T; MAX_STATSD_LINES]) -> impl Itera
 
 /// Returns the ordinal (position among all HDR buckets), midpoint and count of each non-empty
 /// bucket. Midpoints are clamped to the extremes.
+#[inline]
 fn midpoints<'a>(
     precision: Precision,
     octaves: impl Iterator<Item = (usize, &'a [u64])>,
@@ -126,6 +130,7 @@ impl Bin {
 /// Buckets are merged if their ordinals are equal after the shift. The first ordinal of each
 /// power-of-two range is a multiple of the number of buckets in that range, so merged buckets have
 /// the same relative width in every range.
+#[inline]
 fn merge_shift<'a>(precision: Precision, octaves: impl Iterator<Item = (usize, &'a [u64])>) -> u32 {
     // For each pair of consecutive non-empty buckets, find the highest bit in which their ordinals
     // differ. `boundaries[bit]` counts the pairs for that bit. A shift above `bit` merges them.

@@ -51,6 +51,7 @@ impl Dialect {
 
 impl LineWriter<'_> {
     /// Writes a counter line with `suffix` appended to the name and an optional extra `label`.
+    #[inline]
     fn write_counter(
         &mut self,
         suffix: &str,

@@ -297,6 +297,7 @@ impl Dialect {
 
     /// Writes the lines for a histogram's increase. `octaves` yields the added counts of each
     /// power-of-two bucket range, and `current` is the cumulative histogram.
+    #[inline]
     fn write_histogram<'a>(
         &self,
         current: &HistogramSnapshot,
@@ -404,6 +405,7 @@ struct LineWriter<'a> {
 impl LineWriter<'_> {
     /// Writes one line for a value that occurred `count` times. `kind` is the StatsD type, such as
     /// `c` or `g`.
+    #[inline]
     fn write(&mut self, kind: &str, count: u64, write_value: impl FnOnce(&mut Vec<u8>)) {
         self.out.extend_from_slice(self.name);
         self.out.extend_from_slice(self.path);
