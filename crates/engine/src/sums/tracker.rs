@@ -202,6 +202,7 @@ impl SumTracker {
     /// Adds the series that `snapshot` no longer has to `removed`, if their final values need an
     /// export of their own. Call this before the tracker [advances](SumTracker::advance) to
     /// `snapshot`. `limit` is that of [`RemovedSeries::add`].
+    #[inline]
     pub fn collect_removed(&self, snapshot: &Snapshot, removed: &mut RemovedSeries, limit: usize) {
         let state = self.state.lock().clone();
         // The selection and the rule of each metric that has lost series.

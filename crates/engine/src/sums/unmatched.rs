@@ -6,7 +6,7 @@ use super::members::metric_name;
 use super::selector::Selector;
 use crate::Snapshot;
 use crate::logging::{Level, log_message};
-use std::collections::{BTreeSet, HashSet};
+use std::collections::HashSet;
 use std::time::Duration;
 use tachometer_model::snapshot::SnapshotExt as _;
 use tachometer_support::sort;
@@ -34,7 +34,9 @@ impl Unmatched {
         let mut selectors = Vec::new();
         for (setting, list) in [("keep", &filter.keep), ("drop", &filter.drop)] {
             for selector in list {
-                let labels: BTreeSet<_> = sort::inserted(selector.optional_labels());
+                let mut labels = Vec::from_iter(selector.optional_labels());
+                sort::sort(&mut labels);
+                labels.dedup();
                 let labels = labels.into_iter().map(|label| Some(label.to_owned()));
                 let labels = [None].into_iter().chain(labels);
                 selectors.extend(labels.map(|label| (selector.clone(), setting, label)));

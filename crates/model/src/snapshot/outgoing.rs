@@ -63,6 +63,7 @@ impl StoredValue {
 
     /// Adds `other`, the value of a later `series` with the same labels. Its
     /// [baseline](crate::layout::Start::baseline) is not added.
+    #[inline]
     fn add(&mut self, other: &StoredValue, definition: &Definition, series: &SeriesLayout) {
         let baseline = series.start().baseline();
         match (self, other) {
@@ -109,10 +110,12 @@ impl FinalValue {
     }
 }
 
+// These are `#[inline]` so that they are compiled only for push targets.
 impl RemovedSeries {
     /// Adds the series that are in `before` but not in `now`. Keeps at most `limit` counters and
     /// histograms, and at most `limit` gauges. Info metrics are skipped, and so are gauges from
     /// other libraries or processes, unless they are part of a summary.
+    #[inline]
     pub fn add(&mut self, before: &Snapshot, now: &Snapshot, limit: usize) {
         self.add_except(before, now, limit, |_, _, _| false);
     }
@@ -159,6 +162,7 @@ impl RemovedSeries {
     }
 
     /// Removes the gauges whose final value the reader already has, according to the cursor `sent`.
+    #[inline]
     pub fn omit_sent(&mut self, sent: &Cursor) {
         self.gauges.retain(|(name, labels), gauge| match gauge.value {
             StoredValue::Scalar(bits) if !is_summary(&gauge.definition) => {
@@ -174,6 +178,7 @@ impl RemovedSeries {
 
     /// Adds the series in `later`, which were removed after those in `self`. `limit` has the same
     /// meaning as in [`RemovedSeries::add`].
+    #[inline]
     pub fn join(&mut self, later: RemovedSeries, limit: usize) {
         self.omitted_count += later.omitted_count;
         for (key, newer) in later.gauges {

@@ -2,7 +2,7 @@
 //! has a separate [`Queue`] and threads, so queries cannot delay alerts or the dashboard.
 //!
 //! The listener thread submits jobs, and collects the results when it is woken. That thread also
-//! limits the number of jobs, so the channels can be unbounded. A job is cancelled soon after its
+//! limits the number of jobs, so the queues can be unbounded. A job is cancelled soon after its
 //! client disconnects or the listener stops.
 //!
 //! Once the pool is dropped, each thread exits after its current call. The threads are not joined,
@@ -10,7 +10,6 @@
 
 use super::{ApiCall, ApiError, Dispatcher, Queue};
 use crate::reply::Reply;
-use crossbeam_channel::{Sender, unbounded};
 use mio::Waker;
 use std::collections::VecDeque;
 use std::io;
@@ -22,7 +21,7 @@ use tachometer_engine::runtime::spawn_thread;
 use tachometer_support::limits::{
     HTTP_BACKEND_THREADS, HTTP_LIVE_GAP, HTTP_LIVE_TIME_LIMIT, HTTP_QUERY_THREADS,
 };
-use tachometer_support::sync::Mutex;
+use tachometer_support::sync::{Condvar, Mutex};
 
 /// A call that has been submitted to the pool.
 pub(crate) struct Job {
@@ -36,11 +35,50 @@ pub(crate) struct Job {
 /// query threads.
 type FinishedJobs = VecDeque<(Job, Option<Reply>)>;
 
+/// The jobs that wait for the threads of one [`Queue`]. A channel would be many times more code.
+#[derive(Default)]
+struct Backlog {
+    state: Mutex<BacklogState>,
+    changed: Condvar,
+}
+
+#[derive(Default)]
+struct BacklogState {
+    jobs: VecDeque<Job>,
+    is_closed: bool,
+}
+
+impl Backlog {
+    /// Waits for the next job. Returns `None` once the backlog is closed and empty.
+    fn next(&self) -> Option<Job> {
+        let is_idle = |state: &mut BacklogState| state.jobs.is_empty() && !state.is_closed;
+        self.changed.wait_while(self.state.lock(), is_idle).jobs.pop_front()
+    }
+}
+
+/// Adds jobs to a [`Backlog`], and closes it when dropped.
+#[derive(Default)]
+struct Sender(Arc<Backlog>);
+
+impl Sender {
+    fn send(&self, job: Job) {
+        self.0.state.lock().jobs.push_back(job);
+        self.0.changed.notify_one();
+    }
+}
+
+impl Drop for Sender {
+    fn drop(&mut self) {
+        self.0.state.lock().is_closed = true;
+        self.0.changed.notify_all();
+    }
+}
+
 /// A sender for each [`Queue`], and the list in which all threads return their results.
 pub(crate) struct Pool {
-    queries: Sender<Job>,
-    status: Sender<Job>,
-    dashboard: Sender<Job>,
+    queries: Sender,
+    status: Sender,
+    dashboard: Sender,
     finished_jobs: Arc<Mutex<FinishedJobs>>,
 }
 
@@ -54,12 +92,15 @@ impl Pool {
         let finished_jobs = Arc::new(Mutex::new(FinishedJobs::new()));
         // If spawning fails, dropping the senders stops the threads that already started.
         let start_queue = |name: &str, threads: usize| {
-            let (sender, jobs) = unbounded::<Job>();
+            let sender = Sender::default();
             for _ in 0..threads {
-                let (dispatcher, jobs) = (dispatcher.clone(), jobs.clone());
+                let (dispatcher, backlog) = (dispatcher.clone(), sender.0.clone());
                 let (results, waker) = (finished_jobs.clone(), waker.clone());
                 spawn_thread(name, move || {
-                    for mut job in jobs.iter().filter(|job| job.cancel_token.strong_count() > 0) {
+                    while let Some(mut job) = backlog.next() {
+                        if job.cancel_token.strong_count() == 0 {
+                            continue;
+                        }
                         let reply = job.run(&dispatcher);
                         results.lock().push_back((job, reply));
                         // Waking fails only if the listener has stopped.
@@ -93,8 +134,7 @@ impl Pool {
             Queue::Status => &self.status,
             Queue::Dashboard => &self.dashboard,
         };
-        // This cannot fail: the threads hold the receivers and outlive the pool.
-        let _ = jobs.send(job);
+        jobs.send(job);
     }
 
     /// Returns a finished job if there is one. Dashboard updates that were too slow for the
