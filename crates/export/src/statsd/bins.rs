@@ -13,7 +13,7 @@ use tachometer_engine::columns::shape_of;
 /// the weighted mean of their midpoints.
 ///
 /// `octaves` yields the index and the bucket counts of each power-of-two range, in ascending order.
-#[inline]
+#[inline(never)] // Inlined, it is slower. As it is generic, it is still compiled only where it is used.
 pub(super) fn by_bucket<'a>(
     precision: Precision,
     octaves: impl Iterator<Item = (usize, &'a [u64])> + Clone,
