@@ -80,9 +80,8 @@ impl Drop for RowHandle {
     fn drop(&mut self) {
         self.timeline().summarize(|summary| {
             summary.is_abandoned = true;
-            summary.requests = Clients::default();
             summary.reads = Clients::default();
-            self.timeline().series().publish_no_clients();
+            self.timeline().series().condition.reads_overdue.set(0.0);
         });
         self.timeline().on_changed();
     }

@@ -68,6 +68,20 @@ impl State {
     }
 }
 
+impl Drop for State {
+    /// The collector ends with this, which can be long after the probe. What it last found must not stay.
+    fn drop(&mut self) {
+        self.timeline.summarize(|summary| {
+            summary.requests = Clients::default();
+            for series in self.timeline.series().requests() {
+                series.overdue.set(0.0);
+                series.overdue_age.set(0.0);
+            }
+        });
+        self.timeline.on_changed();
+    }
+}
+
 /// Reports the requests that clients send to a node. Created by a probe's method `requests`.
 ///
 /// Wrap the whole handler, on whichever node a request arrives, and say what its response means. A

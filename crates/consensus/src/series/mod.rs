@@ -168,14 +168,6 @@ impl Series {
         self.raft.last_quorum_acked_index.set(0.0);
     }
 
-    pub fn publish_no_clients(&self) {
-        self.condition.reads_overdue.set(0.0);
-        for requests in self.requests.get().into_iter().flatten() {
-            requests.overdue.set(0.0);
-            requests.overdue_age.set(0.0);
-        }
-    }
-
     /// Ends the series that need the sizes of entries.
     pub fn unregister_sizes(&self) {
         // The next snapshot has the final value of an unregistered series.

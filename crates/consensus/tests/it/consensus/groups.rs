@@ -177,6 +177,29 @@ fn a_client_that_hangs_in_a_quiet_group_is_found() {
 }
 
 #[test]
+fn requests_that_outlive_their_probe_hang_only_until_they_end() {
+    Host::with(1, |host| {
+        let requests = host.leaders[0].requests.clone();
+        let writes = Vec::from_iter((0..5).map(|_| requests.start_write()));
+        let hanging = |host: &Host| {
+            let labels = [("operation", "write")];
+            let overdue = host.engine.refresh().gauge_with("raft_requests_overdue", &labels);
+            (overdue.unwrap(), host.count(["hanging"]))
+        };
+        host.run(7, |_, leader| leader.beat(&[2, 3]));
+        host.leaders.clear();
+        host.run(2, |_, _| ());
+        assert_eq!(hanging(host), (5.0, [1]));
+
+        drop((writes, requests));
+        assert_eq!(hanging(host), (0.0, [0]));
+        // The writes have failed, which is a trouble for 15 s.
+        host.run(80, |_, _| ());
+        assert_eq!(host.count(["stopped", "promoted"]), [1, 0]);
+    });
+}
+
+#[test]
 fn many_mild_cases_do_not_hide_a_bad_one() {
     Host::with(200, |host| {
         let mut random = Random::new(1);
