@@ -57,9 +57,9 @@ impl Remainder {
                 hidden.push(series.full_name());
             }
         }
-        let series = Series::register_without(&scope, &|name| hidden.contains(&name))?;
+        let series = Series::register_shared(&scope, &hidden)?;
         hidden.retain(|name| !NODE_GAUGES.contains(name));
-        let of_node = Series::register_without(&scope, &|name| hidden.contains(&name))?;
+        let of_node = Series::register_shared(&scope, &hidden)?;
         of_node.raft.running.set(1.0);
         Ok(Remainder {
             scope: scope.downgrade(),

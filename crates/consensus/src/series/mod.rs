@@ -5,11 +5,12 @@ pub(crate) mod summary;
 use std::collections::HashMap;
 use std::sync::{Arc, OnceLock, Weak};
 use tachometer_catalogue::raft::{
-    Outcome, PeerMetrics, RaftConditionMetrics, RaftMetrics, RaftOperationMetrics, WriteStage,
+    Outcome, PeerMetrics, RaftConditionMetrics, RaftMetrics, RaftOperationMetrics, Rpc, RpcError,
+    WriteStage,
 };
-use tachometer_engine::adapter::{giving_way, hidden_if};
+use tachometer_engine::adapter::{configured_family_limit, giving_way, hidden_if};
 use tachometer_engine::{
-    Counter, Error, Gauge, Histogram, LabelEnum, Registry, Stages, Unregister as _,
+    Counter, Error, Gauge, Histogram, LabelEnum, MetricBuilder, Registry, Stages, Unregister as _,
 };
 use tachometer_support::sync::Mutex;
 
@@ -28,6 +29,9 @@ pub(crate) const OPERATIONS: [(&str, Kind); 2] =
 
 /// The number of stages of a write.
 pub(crate) const STAGES: usize = WriteStage::ALL.len();
+
+/// The most series that one family has for a peer. That is `raft_rpc_errors_total`.
+const MOST_SERIES_PER_PEER: usize = Rpc::ALL.len() * RpcError::ALL.len();
 
 /// A histogram that can be sampled.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -79,24 +83,30 @@ pub(crate) struct ReadSeries {
 
 impl Series {
     pub fn register(registry: &Registry) -> Result<Arc<Series>, Error> {
-        let series = Series::register_without(registry, &|_| false)?;
+        let series = Series::register_as(registry, &|metric| metric)?;
         series.raft.current_leader.set(NO_LEADER);
         series.condition.loop_silence.set(f64::NAN);
         Ok(series)
     }
 
-    /// The handles of the metrics whose name `is_hidden` work, but are not exported.
-    pub fn register_without(
+    /// Registers the series that many groups share. The handles of the `hidden` metrics work, but are not exported.
+    pub fn register_shared(registry: &Registry, hidden: &[&str]) -> Result<Arc<Series>, Error> {
+        // These have the peers of all groups. Make room for as many as a family with one series for each holds.
+        let limit = configured_family_limit(registry).saturating_mul(MOST_SERIES_PER_PEER);
+        Series::register_as(registry, &|metric| {
+            hidden_if(metric.limit(limit), |name| hidden.contains(&name))
+        })
+    }
+
+    fn register_as(
         registry: &Registry,
-        is_hidden: &dyn Fn(&str) -> bool,
+        adjust: &dyn Fn(MetricBuilder<'_>) -> MetricBuilder<'_>,
     ) -> Result<Arc<Series>, Error> {
         let prefix = RaftMetrics::PREFIX;
-        let raft = RaftMetrics::register_as(registry, prefix, |it| hidden_if(it, is_hidden))?;
+        let raft = RaftMetrics::register_as(registry, prefix, adjust)?;
         let registry = &giving_way(registry);
-        let operations =
-            RaftOperationMetrics::register_as(registry, prefix, |it| hidden_if(it, is_hidden))?;
-        let condition =
-            RaftConditionMetrics::register_as(registry, prefix, |it| hidden_if(it, is_hidden))?;
+        let operations = RaftOperationMetrics::register_as(registry, prefix, adjust)?;
+        let condition = RaftConditionMetrics::register_as(registry, prefix, adjust)?;
         Ok(Arc::new(Series {
             writes: Stages::new(&operations.write_duration, &operations.write_stages)?,
             raft,

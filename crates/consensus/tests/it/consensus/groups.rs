@@ -5,7 +5,7 @@ mod totals;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
-use tachometer::catalogue::raft::Rpc;
+use tachometer::catalogue::raft::{Rpc, RpcError};
 use tachometer::facade::consensus::{Groups, Node, Probe, Reply, Requests, Role, Writes};
 use tachometer::{Engine, Error, ManualClock, Registry, Value};
 use tachometer_support::sync::locks_taken;
@@ -196,6 +196,23 @@ fn requests_that_outlive_their_probe_hang_only_until_they_end() {
         // The writes have failed, which is a trouble for 15 s.
         host.run(80, |_, _| ());
         assert_eq!(host.count(["stopped", "promoted"]), [1, 0]);
+    });
+}
+
+#[test]
+fn each_of_many_peers_has_its_own_series() {
+    Host::with(0, |host| {
+        const PEERS: u64 = 200;
+        let probe = Probe::register(&host.groups.group("wide")).unwrap();
+        let mut node = probe.start(0);
+        node.set_members(&[&[0]], &Vec::from_iter(1..=PEERS));
+        for peer in 1..=PEERS {
+            node.failed(peer, Rpc::Vote, RpcError::Timeout);
+        }
+        let snapshot = host.engine.refresh();
+        let labels = [("peer", "200"), ("rpc", "vote"), ("error", "timeout")];
+        assert_eq!(snapshot.counter_with("raft_rpc_errors_total", &labels).ok(), Some(1));
+        assert!(snapshot.series().all(|series| series.label("overflow").is_none()));
     });
 }
 
