@@ -8,6 +8,7 @@
 
 mod group;
 mod handle;
+mod nodes;
 mod outcomes;
 mod promotion;
 mod remainder;

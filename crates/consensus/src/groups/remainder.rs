@@ -1,6 +1,7 @@
 //! The series that a node's groups share, and the gauges that count them.
 
 use super::group::LABEL;
+use super::nodes::{NodeNumber, Nodes};
 use super::totals::{NodeCounts, ScanTotals};
 use super::trouble::{self, Condition, Conditions};
 use crate::series::Series;
@@ -77,8 +78,20 @@ impl Remainder {
         listing
     }
 
+    /// Returns the nodes that have series.
+    pub fn published_nodes(&self) -> Vec<NodeNumber> {
+        let mut published = Vec::new();
+        for (number, gauges) in (0..).zip(self.nodes.lock().iter()) {
+            // The other gauges exist only together with one of these.
+            if gauges.of_member.is_some() || gauges.expected.is_some() {
+                published.push(number);
+            }
+        }
+        published
+    }
+
     /// Sets the gauges. `names` has the name of each node in the `totals`.
-    pub fn publish(&self, totals: &ScanTotals, names: &[Arc<str>]) {
+    pub fn publish(&self, totals: &ScanTotals, names: &Nodes) {
         let count = |name, holds: &dyn Fn(Conditions) -> bool| {
             self.metrics.groups.at([name]).set(totals.count(holds).into());
         };
@@ -103,9 +116,10 @@ impl Remainder {
         self.of_node.raft.commit_index.set(totals.commit_indexes);
 
         let mut nodes = self.nodes.lock();
-        nodes.resize_with(names.len(), NodeGauges::default);
-        for (number, (gauges, name)) in nodes.iter_mut().zip(names).enumerate() {
-            let counts = totals.nodes.get(number).copied().unwrap_or_default();
+        nodes.resize_with(names.end() as usize, NodeGauges::default);
+        for (number, gauges) in (0..).zip(nodes.iter_mut()) {
+            let Some(name) = names.name(number) else { continue };
+            let counts = totals.nodes.get(number as usize).copied().unwrap_or_default();
             self.publish_node(gauges, &counts, [name]);
         }
     }

@@ -1,7 +1,7 @@
 //! What a row keeps of its probe's [`Summary`].
 
-use super::totals::Nodes;
-use super::trouble::{Condition, Conditions, NodeNumber};
+use super::nodes::{NodeNumber, Nodes};
+use super::trouble::{Condition, Conditions};
 use crate::recording::member::Membership;
 use crate::series::summary::Summary;
 use crate::time::Instant;

@@ -4,10 +4,11 @@
 //! without any work: the watchdog of the loop, and the links. All else comes from the probe's own collectors.
 
 use super::group::Group;
+use super::nodes::{NodeNumber, Nodes};
 use super::outcomes::{RecentOutcomes, ScanInterval};
 use super::replica_state::{LONG_WAIT, ReplicaState};
-use super::totals::{Nodes, ScanTotals};
-use super::trouble::{self, Class, Condition, Conditions, NodeNumber, Subject};
+use super::totals::ScanTotals;
+use super::trouble::{self, Class, Condition, Conditions, Subject};
 use crate::primitives::arrivals::Arrivals;
 use crate::primitives::watchdog::Expectation;
 use crate::recording::link::Link;
@@ -413,6 +414,19 @@ impl Row {
         }
     }
 
+    /// Keeps each number that the row has through a sweep of the `nodes`.
+    pub fn keep_nodes(&self, nodes: &mut Nodes) {
+        for node in [self.state.node, self.state.former_leader].into_iter().flatten() {
+            nodes.keep(node);
+        }
+        for peer in &self.peers {
+            nodes.keep(peer.node);
+        }
+        for node in &self.unlinked {
+            nodes.keep(*node);
+        }
+    }
+
     /// Returns the row as an operator sees it.
     pub fn describe(&self, labels: &[(String, String)], nodes: &Mutex<Nodes>) -> rows::Row {
         let summary = self.timeline.summarize(|summary| summary.clone());
@@ -421,7 +435,7 @@ impl Row {
         if self.conditions.has(Condition::Leading) {
             for peer in self.peers.iter().filter(|peer| peer.membership.is_listed()) {
                 followers.push(rows::Follower {
-                    node: nodes.lock().names[peer.node as usize].to_string(),
+                    node: nodes.lock().name(peer.node).unwrap_or_default().to_owned(),
                     matched_index: peer.link.acknowledged(),
                     silence: peer.link.silence(running),
                 });

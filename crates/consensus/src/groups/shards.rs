@@ -1,8 +1,9 @@
 //! Stores the rows of a node's groups, and scans and searches them.
 
 use super::group::Group;
+use super::nodes::{NodeNumber, Nodes};
 use super::row::{Row, Scan};
-use super::totals::{Nodes, ScanTotals};
+use super::totals::ScanTotals;
 use super::trouble::{Condition, Conditions};
 use crate::time::{Instant, now};
 use std::collections::HashMap;
@@ -175,6 +176,23 @@ impl Shards {
         totals
     }
 
+    /// Forgets the nodes that no row has, except those that are `kept`.
+    pub fn sweep_nodes(&self, kept: &[NodeNumber]) {
+        self.nodes.lock().begin_sweep();
+        for shard in &self.shards {
+            let shard = shard.lock();
+            let nodes = &mut *self.nodes.lock();
+            for row in &shard.rows {
+                row.keep_nodes(nodes);
+            }
+        }
+        let mut nodes = self.nodes.lock();
+        for node in kept {
+            nodes.keep(*node);
+        }
+        nodes.end_sweep();
+    }
+
     /// Adds the rows that match `search` to `found`, each with these `labels`.
     pub fn find(&self, search: Search<'_>, labels: &[(String, String)], found: &mut Found) {
         let wanted = search.condition.map(Conditions::named);
@@ -200,5 +218,34 @@ impl Shards {
                 found.rows.push(row.describe(labels, &self.nodes));
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::series::Series;
+
+    #[test]
+    fn the_table_of_nodes_shrinks_to_those_in_use() {
+        let registry = Registry::new();
+        let (shards, series) = (Shards::new(&registry), Series::register(&registry).unwrap());
+        let add = |name: &str| {
+            let group = Arc::new(Group::new(name.into(), &series, false));
+            group.timeline.summarize(|summary| summary.node = Some(name.into()));
+            shards.insert(&group);
+            shards.scan(0);
+        };
+        for number in 0..100 {
+            add(&number.to_string());
+        }
+        for number in (0..100).filter(|number| *number != 3) {
+            shards.remove(&number.to_string(), |_| true);
+        }
+        shards.sweep_nodes(&[0]);
+        add("new");
+        let nodes = shards.nodes.lock();
+        let names = Vec::from_iter((0..nodes.end()).map(|number| nodes.name(number)));
+        assert_eq!(names, [Some("0"), Some("new"), None, Some("3")]);
     }
 }

@@ -3,12 +3,17 @@
 use super::promotion::Promotions;
 use super::remainder::Remainder;
 use super::shards::{SHARDS, Shards};
+use crate::time::{Instant, now};
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 use tachometer_catalogue::raft::rows::{self, Directory, Found, Search, group_directory};
 use tachometer_engine::adapter::{Amendments, add_amending_collector, add_named_collector};
 use tachometer_engine::{Error, Registry, WeakRegistry};
 use tachometer_support::sync::Mutex;
+
+/// How often the nodes that have left all groups are forgotten. That reads each row.
+const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
 
 pub(super) struct Table {
     registry: WeakRegistry,
@@ -19,6 +24,7 @@ pub(super) struct Table {
     pub shards: Shards,
     /// Locked before a shard.
     promotions: Mutex<Promotions>,
+    swept_at: Mutex<Instant>,
 }
 
 impl Table {
@@ -30,6 +36,7 @@ impl Table {
             directory: group_directory(registry),
             shards: Shards::new(registry),
             promotions: Mutex::new(Promotions::new(registry)),
+            swept_at: Mutex::default(),
         });
         for shard in 0..SHARDS {
             let table = table.clone();
@@ -51,7 +58,12 @@ impl Table {
         let pinned =
             names.iter().filter_map(|name| self.shards.with_row(name, |row| row.group.clone()));
         promotions.update(&self.shards, &self.remainder, pinned.collect(), &mut totals);
-        self.remainder.publish(&totals, &self.shards.nodes.lock().names);
+        self.remainder.publish(&totals, &self.shards.nodes.lock());
+        let (mut swept_at, now) = (self.swept_at.lock(), now());
+        if (now - *swept_at).duration() >= SWEEP_INTERVAL {
+            *swept_at = now;
+            self.shards.sweep_nodes(&self.remainder.published_nodes());
+        }
         promotions.groups().next().is_some()
     }
 

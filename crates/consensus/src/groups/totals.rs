@@ -1,30 +1,11 @@
 //! The result of a scan: the counts of the rows, and the best examples of each class of trouble.
 
 use super::group::Group;
-use super::trouble::{Class, Conditions, NodeNumber};
+use super::nodes::NodeNumber;
+use super::trouble::{Class, Conditions};
 use std::cmp::Reverse;
-use std::collections::HashMap;
 use std::sync::Arc;
 use tachometer_catalogue::raft::rows::EXAMPLES;
-
-/// Numbers the nodes, so that a scan compares no names.
-#[derive(Default)]
-pub(super) struct Nodes {
-    pub names: Vec<Arc<str>>,
-    numbers: HashMap<Arc<str>, NodeNumber, foldhash::fast::RandomState>,
-}
-
-impl Nodes {
-    pub fn number(&mut self, name: &Arc<str>) -> NodeNumber {
-        if let Some(number) = self.numbers.get(name) {
-            return *number;
-        }
-        let number = self.names.len() as NodeNumber;
-        self.names.push(name.clone());
-        self.numbers.insert(name.clone(), number);
-        number
-    }
-}
 
 /// The numbers of groups that concern one node.
 #[derive(Clone, Copy, Default)]

@@ -1,5 +1,6 @@
 //! The conditions by which rows are counted, and the classes of trouble that each get their own examples.
 
+use super::nodes::NodeNumber;
 use tachometer_catalogue::raft::rows::{STATES, TROUBLES};
 
 /// The [`TROUBLES`], followed by the [`STATES`], and one without a name.
@@ -89,9 +90,6 @@ impl Conditions {
         self.has(Condition::NoQuorum) || self.has(Condition::Failed) || is_failing_leader
     }
 }
-
-/// The number by which a table knows a node.
-pub(super) type NodeNumber = u32;
 
 /// Troubles that probably have one cause. Each class has its own examples, so that a fault of thousands of groups
 /// does not hide another of one.

@@ -217,6 +217,21 @@ fn each_of_many_peers_has_its_own_series() {
 }
 
 #[test]
+fn a_new_peer_takes_nothing_over_from_one_that_is_forgotten() {
+    Host::with(1, |host| {
+        for peer in 4..7 {
+            host.leaders[0].node.set_members(&[&[1, 2]], &[peer]);
+            host.run(65, |_, leader| leader.beat(&[2]));
+            let snapshot = host.engine.refresh();
+            let served = snapshot.series().filter(|it| it.definition.name == "raft_groups_served");
+            let members =
+                BTreeSet::from_iter(served.map(|it| it.label("member").unwrap().to_owned()));
+            assert_eq!(Vec::from_iter(members), ["1", "2", &peer.to_string()]);
+        }
+    });
+}
+
+#[test]
 fn many_mild_cases_do_not_hide_a_bad_one() {
     Host::with(200, |host| {
         let mut random = Random::new(1);
