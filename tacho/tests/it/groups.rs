@@ -78,7 +78,7 @@ async fn with_shared_series_a_replaced_group_leaves_no_rows_and_its_writes_stay_
     let writes = [("group", "(other)"), ("result", "ok")];
     assert_eq!(snapshot.counter_with("raft_proposals_total", &writes).expect("writes"), 3);
     assert_eq!(snapshot.histogram("tacho_write_duration_seconds").expect("writes").count(), 3);
-    let found = directory.find(Search { name: "", condition: None, limit: 100 });
+    let found = directory.find(Search { name: "", is_exact: false, condition: None, limit: 100 });
     let names = Vec::from_iter(found.rows.iter().map(|row| row.group.as_str()));
     assert_eq!(names, [["demo/0"; 3], ["demo/2"; 3], ["demo/3"; 3]].concat());
     groups.shutdown().await.expect("the groups stop");

@@ -84,6 +84,8 @@ pub struct Follower {
 pub struct Search<'a> {
     /// A part of the group's name, which may be empty.
     pub name: &'a str,
+    /// Whether `name` is the whole name.
+    pub is_exact: bool,
     /// One of the [`TROUBLES`] or the [`STATES`], or `troubled` for any trouble.
     pub condition: Option<&'a str>,
     /// The greatest number of rows to return.
@@ -102,6 +104,12 @@ pub struct Found {
 }
 
 impl Search<'_> {
+    /// Returns `true` if this selects the name `group`.
+    #[inline]
+    pub fn matches(&self, group: &str) -> bool {
+        if self.is_exact { group == self.name } else { group.contains(self.name) }
+    }
+
     /// Returns the key by which results are sorted. `trouble` is a position in [`TROUBLES`].
     #[inline]
     pub fn order<'a>(&self, group: &'a str, trouble: Option<usize>) -> impl Ord + use<'a> {

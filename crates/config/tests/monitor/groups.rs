@@ -73,6 +73,8 @@ fn rows_are_found_by_name_and_a_limit_is_never_silent() {
     assert_eq!(names(&find(&monitor, "name=17")), ["orders/17", "orders/117"]);
     for (query, count, is_cut) in [
         ("", 100, true),
+        ("group=orders/7", 1, false),
+        ("group=orders/", 0, false),
         ("limit=119", 119, true),
         ("limit=120", 120, false),
         ("limit=0&condition=all", 120, false),
@@ -83,7 +85,8 @@ fn rows_are_found_by_name_and_a_limit_is_never_silent() {
     }
     for (query, advice) in [
         ("condition=stuck", "all, troubled, no_quorum"),
-        ("group=orders/7", "use name, condition, limit"),
+        ("region=orders/7", "use group, name, condition, limit"),
+        ("group=orders/7&name=7", "either group"),
         ("name=1&name=2", "only once"),
         ("limit=-1", "non-negative"),
     ] {

@@ -202,7 +202,7 @@ impl Shards {
             for (position, row) in shard.rows.iter().enumerate() {
                 let name = &row.group.name;
                 if wanted.is_none_or(|wanted| row.conditions.has_any(wanted))
-                    && name.contains(search.name)
+                    && search.matches(name)
                 {
                     matches.push((search.order(name, row.conditions.worst()), position));
                 }

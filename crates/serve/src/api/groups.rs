@@ -11,7 +11,7 @@ use tachometer_catalogue::raft::rows::{Follower, Row, STATES, Search, TROUBLES};
 const DEFAULT_LIMIT: usize = 100;
 /// The most rows in one response, whatever its `limit`.
 const MAX_LIMIT: usize = 10_000;
-const PARAMETERS: [&str; 3] = ["name", "condition", "limit"];
+const PARAMETERS: [&str; 4] = ["group", "name", "condition", "limit"];
 
 impl Api {
     pub(super) fn groups(&self, form: &Form) -> JsonResult {
@@ -46,8 +46,14 @@ fn parse_search(form: &Form) -> Result<Search<'_>, ApiError> {
         return Err(ApiError::parameter("condition", reason));
     }
     let limit = if form.first("limit").is_some() { limit(form)? } else { DEFAULT_LIMIT };
+    let (whole, part) = (form.first("group"), form.first("name"));
+    if whole.is_some() && part.is_some() {
+        let reason = "give either group, for a whole name, or name, for a part of one";
+        return Err(ApiError::parameter("group", reason));
+    }
     Ok(Search {
-        name: form.first("name").unwrap_or_default(),
+        name: whole.or(part).unwrap_or_default(),
+        is_exact: whole.is_some(),
         condition: (condition != "all").then_some(condition),
         limit: limit.min(MAX_LIMIT),
     })

@@ -7,7 +7,7 @@
 //! | `/api/v1/query_range` | `query`, `start`, `end`, `step`, `limit`, `timeout`, `lookback_delta`, `stats` | a range query |
 //! | `/api/v1/query_exemplars` | `query`, `start`, `end` | the latest exemplars of the selected histograms: see [`exemplars`] |
 //! | `/api/v1/slowest` | `start`, `end`, `metric`, `match[]`, `limit`, `notes` | the slowest operations: see [`slowest`] |
-//! | `/api/v1/groups` | `name`, `condition`, `limit` | the rows of Raft groups: see [`groups`] |
+//! | `/api/v1/groups` | `group`, `name`, `condition`, `limit` | the rows of Raft groups: see [`groups`] |
 //! | `/api/v1/format_query`, `/api/v1/parse_query` | `query` | the formatted expression, or its syntax tree |
 //! | `/api/v1/series` | `match[]` (at least one), `start`, `end`, `limit` | the matching series |
 //! | `/api/v1/labels` | `match[]`, `start`, `end`, `limit` | names of labels |

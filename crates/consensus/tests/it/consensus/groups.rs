@@ -5,6 +5,7 @@ mod totals;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
+use tachometer::catalogue::raft::rows::{Search, group_directory};
 use tachometer::catalogue::raft::{Rpc, RpcError};
 use tachometer::facade::consensus::{Groups, Node, Probe, Reply, Requests, Role, Writes};
 use tachometer::{Engine, Error, ManualClock, Registry, Value};
@@ -228,6 +229,21 @@ fn a_new_peer_takes_nothing_over_from_one_that_is_forgotten() {
                 BTreeSet::from_iter(served.map(|it| it.label("member").unwrap().to_owned()));
             assert_eq!(Vec::from_iter(members), ["1", "2", &peer.to_string()]);
         }
+    });
+}
+
+#[test]
+fn an_exact_search_finds_no_longer_name() {
+    Host::with(12, |host| {
+        let find = |is_exact| {
+            let search = Search { name: "1", is_exact, condition: None, limit: 10 };
+            let found = group_directory(&host.registry).find(search);
+            Vec::from_iter(found.rows.into_iter().map(|row| row.group))
+        };
+        assert_eq!(find(true), ["1"]);
+        host.groups.group("1").unregister();
+        assert_eq!(find(true), [""; 0]);
+        assert_eq!(find(false), ["10", "11"]);
     });
 }
 
