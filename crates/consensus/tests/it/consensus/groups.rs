@@ -1,6 +1,7 @@
 //! Groups that share their series: their rows, their promotion and their end.
 
 mod pages;
+mod scrapes;
 mod totals;
 
 use std::collections::BTreeSet;
