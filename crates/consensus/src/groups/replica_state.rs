@@ -64,7 +64,10 @@ impl ReplicaState {
         let is_idle_without_leader = summary.is_idle && !summary.has_leader;
         ReplicaState {
             conditions,
-            is_settled: !has_work && !requests.are_waiting && !reads.are_waiting,
+            is_settled: !has_work
+                && !service.is_electing
+                && !requests.are_waiting
+                && !reads.are_waiting,
             is_gone: summary.is_abandoned && !has_failed && !summary.is_member,
             node: summary.node.as_ref().map(|name| nodes.number(name)),
             former_leader: summary.former_leader.as_ref().map(|name| nodes.number(name)),

@@ -497,6 +497,17 @@ impl Node {
         }
     }
 
+    /// Reports whether the node lacks a leader only for an ordinary election. That ends when it has one.
+    ///
+    /// Only one of many groups is excused. With a single group, the whole service is down meanwhile.
+    #[cfg(feature = "raft-base")]
+    pub(crate) fn set_electing(&mut self, is_electing: bool) {
+        let replica = &self.shared.replica;
+        if replica.registration.is_row() {
+            self.with_state(|_| replica.condition.set_electing(is_electing));
+        }
+    }
+
     /// Runs `change` on the probe's state, unless a newer node has started.
     fn with_state(&self, change: impl FnOnce(&mut State)) {
         let mut state = self.shared.state.lock();

@@ -64,6 +64,7 @@
 //! the append and begin the apply. `advance` ends both at once. Unless the loop marks where it does
 //! which, that time counts for both, or for neither if it is over 50 ms.
 
+mod election;
 mod node;
 mod observer;
 mod probe;

@@ -1,5 +1,6 @@
 //! Translates the `Ready`s, the messages and the state of a `raft` node into calls of the probe.
 
+use super::election::Election;
 use super::probe::Probe;
 use super::proposals::Proposals;
 use super::reads::IndexReads;
@@ -45,6 +46,7 @@ pub(super) struct Observer {
     members: (u64, ConfState),
     /// The term of this node's last campaign, and the members that have voted for it in that term.
     votes: (u64, BTreeSet<u64>),
+    election: Election,
 }
 
 #[inline(always)]
@@ -91,6 +93,7 @@ impl Observer {
             replayed_changes: 0,
             members: (log.applied, ConfState::default()),
             votes: (0, BTreeSet::new()),
+            election: Election::default(),
         };
         node.set_log(log.first_index()..log_end(raft), log.persisted);
         node.set_applied(log.applied);
@@ -127,6 +130,10 @@ impl Observer {
         if raft.state == StateRole::Leader {
             raft.prs().iter().for_each(|(id, progress)| node.matched(*id, progress.matched));
             report_accepting(node, raft);
+        } else if raft.leader_id == INVALID_ID
+            && let Some(is_ordinary) = self.election.on_tick(raft)
+        {
+            node.set_electing(is_ordinary);
         }
         node.tick();
     }
@@ -193,6 +200,12 @@ impl Observer {
 
     #[cold]
     fn report_role<T: Storage>(&mut self, node: &mut Node, raft: &Raft<T>) {
+        let (term, state, _) = self.reported_role;
+        if raft.leader_id != INVALID_ID {
+            self.election = Election::default();
+        } else if (term, state) == (raft.term, StateRole::Leader) {
+            self.election = Election::failed();
+        }
         self.reported_role = (raft.term, raft.state, raft.leader_id);
         let role = match raft.state {
             StateRole::Leader => Role::Leader,

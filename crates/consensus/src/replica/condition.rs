@@ -103,6 +103,8 @@ struct State {
     can_commit: bool,
     /// Whether the node has no leader, and will look for one when it has work.
     is_dormant: bool,
+    /// Whether the node has no leader, and its election is still an ordinary one.
+    is_electing: bool,
     /// When the node was first seen without a quorum, and for how long it had had none by then.
     quorum_lost: Option<(Stamp, Duration)>,
     /// A leader's [`LeaderView::waiting_at`], and since when it has been the same.
@@ -133,6 +135,11 @@ impl Condition {
         *self.last_identity.0.lock() = identity;
     }
 
+    #[cfg(feature = "raft-base")]
+    pub fn set_electing(&self, is_electing: bool) {
+        self.state.lock().is_electing = is_electing;
+    }
+
     /// Takes note of how a running node sees its group.
     pub fn update<Id: Ord>(&self, view: &GroupView<'_, Id>) {
         let (absence, now) = (view.quorum_absence(), Stamp::now());
@@ -140,6 +147,7 @@ impl Condition {
         let leading = view.leading.as_ref();
         state.can_commit = absence.is_none() && leading.is_some_and(|it| it.accepts_proposals);
         state.is_dormant = view.is_idle && !view.has_leader;
+        state.is_electing &= !view.has_leader;
         state.quorum_lost = absence.map(|absence| state.quorum_lost.unwrap_or((now, absence)));
         state.indexes = leading.map(|leading| leading.indexes).unwrap_or_default();
         let waiting_at = leading.and_then(|leading| leading.waiting_at);
@@ -151,9 +159,12 @@ impl Condition {
         let (mut state, now) = (self.state.lock(), Stamp::now());
         let elapsed = |since: Stamp| Duration::from_nanos(now.ns_since(since));
         let absence = state.quorum_lost.map(|(since, before)| before + elapsed(since));
+        let silence = activity.silence.filter(|silence| silence.duration > STALL_LIMIT);
+        // A loop that has stopped holds no election, and could not report that one has failed.
+        let is_electing = state.is_electing && absence.is_some() && silence.is_none();
+        let absence = absence.filter(|_| !is_electing);
         metrics.quorum_absent.set(absence.unwrap_or_default().as_secs_f64());
 
-        let silence = activity.silence.filter(|silence| silence.duration > STALL_LIMIT);
         let has_work = state.commit_wait.is_some()
             || activity.open_writes.is_some()
             || !activity.log_write.max(activity.other_operation).is_zero();
@@ -185,7 +196,7 @@ impl Condition {
         let is_serving = state.can_commit && waits.iter().all(|wait| *wait <= STALL_LIMIT);
         // A silent leader may be idle, or its loop may have stopped. It must neither fire an alert
         // nor suppress those of its followers.
-        let is_unknown = is_serving && silence.is_some() || state.is_dormant;
+        let is_unknown = is_serving && silence.is_some() || state.is_dormant || is_electing;
         metrics.serving.set(if is_unknown { f64::NAN } else { is_serving.into() });
         if let Some(previous) = state.published_at.replace(now).filter(|_| is_serving) {
             metrics.serving_time.add(now.ns_since(previous));
@@ -193,6 +204,7 @@ impl Condition {
         Service {
             is_serving,
             quorum_absent: absence,
+            is_electing,
             is_loop_stalled: is_stopped,
             waited: commit_wait.max(activity.unanswered),
             has_work,

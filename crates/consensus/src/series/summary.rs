@@ -53,6 +53,8 @@ pub(crate) struct Service {
     pub is_serving: bool,
     /// For how long the replica has had no quorum.
     pub quorum_absent: Option<Duration>,
+    /// Whether that is `None` only because of an ordinary election.
+    pub is_electing: bool,
     pub is_loop_stalled: bool,
     /// For how long a commit or a client's write has been outstanding.
     pub waited: Duration,

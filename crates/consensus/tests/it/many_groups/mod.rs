@@ -3,10 +3,12 @@
 //! `GROUPS_SEEDS=0..34` runs each fault with and without stale leaders. `TACHOMETER_STRESS_SECONDS` extends the
 //! time limit.
 
+mod cluster;
 mod counts;
 mod fault;
 mod group;
 mod loss;
+mod routine;
 mod run;
 
 use fault::GroupFault::{self, Failing, Late, Leaderless, Stuck};

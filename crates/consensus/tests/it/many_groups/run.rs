@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tachometer::facade::consensus::Groups;
 use tachometer::rules::{AlertState, RuleFile, RuleManager, Rules};
-use tachometer::{Clock as _, Gauge, History, ManualClock, Registry, catalogue};
+use tachometer::{Clock as _, Engine, Gauge, History, ManualClock, Registry, catalogue};
 use tachometer_alerting::built_in::{Scraper, roster_rules};
 use tachometer_diagnosis::{Diagnosis, Survey, survey};
 use test_support::manual_engine_with_clock;
@@ -105,7 +105,7 @@ pub fn culprit(diagnosis: Diagnosis<'_>) -> String {
 }
 
 impl Report {
-    fn note(&mut self, rules: &Rules, second: u64) {
+    pub fn note(&mut self, rules: &Rules, second: u64) {
         (self.firing, self.sentences) = Default::default();
         for (_, name, alert) in rules.alerts().filter(|it| it.2.state == AlertState::Firing) {
             if alert.labels.get("severity") == Some("critical") {
@@ -123,7 +123,7 @@ impl Report {
 }
 
 /// A node's process, as Prometheus sees it.
-struct Target {
+pub struct Target {
     scope: Registry,
     groups: Option<Groups>,
     up: Gauge,
@@ -137,7 +137,7 @@ impl Target {
         up
     }
 
-    fn start(registry: &Registry, id: u64, shares_series: bool) -> Target {
+    pub fn start(registry: &Registry, id: u64, shares_series: bool) -> Target {
         let scope = registry.scope([("instance", format!("n{id}"))]).unwrap();
         scope.gauge("process_start_time_seconds", "Start.").unwrap().set(1.0);
         let groups = shares_series.then(|| Groups::register(&scope).unwrap());
@@ -145,17 +145,26 @@ impl Target {
         Target { up: Target::scrape(&scope, true), scope, groups }
     }
 
-    fn group(&self, name: &str) -> Registry {
+    pub fn group(&self, name: &str) -> Registry {
         match &self.groups {
             Some(groups) => groups.group(name),
             None => self.scope.scope([("group", name)]).unwrap(),
         }
     }
 
-    fn die(&mut self) {
+    pub fn die(&mut self) {
         self.scope.unregister();
         self.up = Target::scrape(&self.scope, false);
     }
+}
+
+pub fn start_rules(engine: &Engine, history: &History) -> RuleManager {
+    let mut bundles = catalogue::declarations();
+    bundles.retain(|bundle| bundle.prefix() == "raft_");
+    let rules = RuleManager::builder()
+        .file(RuleFile::of_bundles("raft.yml", &bundles).unwrap())
+        .file(roster_rules(Scraper::Prometheus, Duration::ZERO));
+    rules.start(engine, history).unwrap()
 }
 
 /// Returns what the alerts say, and what `tacho diagnose` finds at the end.
@@ -163,12 +172,7 @@ pub fn run(plan: &Plan, shares_series: bool) -> (Report, Survey) {
     let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1 << 30)));
     let engine = manual_engine_with_clock(&registry, &clock);
     let history = History::builder().start(&engine).unwrap();
-    let mut bundles = catalogue::declarations();
-    bundles.retain(|bundle| bundle.prefix() == "raft_");
-    let rules = RuleManager::builder()
-        .file(RuleFile::of_bundles("raft.yml", &bundles).unwrap())
-        .file(roster_rules(Scraper::Prometheus, Duration::ZERO));
-    let rules = rules.start(&engine, &history).unwrap();
+    let rules = start_rules(&engine, &history);
 
     clock.drive_timers(|| {
         let mut targets =

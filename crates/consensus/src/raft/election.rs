@@ -1,0 +1,48 @@
+//! Decides whether a node without a leader is only in an ordinary election, by its own timeouts.
+//!
+//! Among thousands of groups, the loss of one node makes some elections take several rounds. They are ordinary for
+//! as long as a majority answers. A node that gets no answer has to wait for one more round before that means
+//! anything, because its peers ignore votes until they have missed the leader too.
+
+use raft::{Raft, StateRole, Storage};
+
+/// The longest round, in election timeouts. By default, `raft` draws each from one to two.
+pub(super) const LONGEST_ROUND: u64 = 2;
+/// The rounds after which even a majority that answers is taken to be unable to elect a leader.
+const MAX_ROUNDS: u64 = 4;
+
+/// The time since a node last had a leader.
+#[derive(Default)]
+pub(super) struct Election {
+    ticks: u64,
+    /// The ticks for which it has campaigned since a majority last answered.
+    unanswered_ticks: u64,
+    /// Whether it has ceased to be ordinary, which only a leader undoes.
+    has_failed: bool,
+    /// What the probe has been told.
+    is_ordinary: bool,
+}
+
+impl Election {
+    /// Returns the election of a leader that has stepped down, because no majority has answered it.
+    pub fn failed() -> Election {
+        Election { has_failed: true, ..Election::default() }
+    }
+
+    /// Called after each tick without a leader. Returns whether the election is ordinary, if that has changed.
+    #[cold]
+    pub fn on_tick<T: Storage>(&mut self, raft: &Raft<T>) -> Option<bool> {
+        if !self.has_failed {
+            let answered = raft.prs().votes().keys().copied().collect();
+            // A follower has not asked yet, has voted for another node, or was turned down by a majority.
+            let is_unanswered =
+                raft.state != StateRole::Follower && !raft.prs().has_quorum(&answered);
+            self.ticks += 1;
+            self.unanswered_ticks = if is_unanswered { self.unanswered_ticks + 1 } else { 0 };
+            let round = LONGEST_ROUND * raft.election_timeout() as u64;
+            self.has_failed = self.unanswered_ticks > round || self.ticks > MAX_ROUNDS * round;
+        }
+        let was_ordinary = std::mem::replace(&mut self.is_ordinary, !self.has_failed);
+        (self.is_ordinary != was_ordinary).then_some(self.is_ordinary)
+    }
+}

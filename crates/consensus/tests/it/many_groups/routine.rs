@@ -1,0 +1,68 @@
+//! Routine work neither pages nor blames a node, and the outage that is most like it still pages.
+
+use super::cluster::{Cluster, name};
+use std::collections::BTreeSet;
+
+/// Each of the three nodes leads a third of these groups.
+fn spread(group: u64) -> [u64; 3] {
+    [0, 1, 2].map(|nth| (group + nth) % 3 + 1)
+}
+
+fn lose_one_node_and_then_another(first: u64, second: u64) {
+    Cluster::with(|cluster| {
+        const GROUPS: u64 = 90;
+        for group in 0..GROUPS {
+            cluster.create(group, spread(group));
+        }
+        cluster.wait(10);
+        cluster.kill(first);
+        while (0..GROUPS).any(|group| cluster.leader(group).is_none()) {
+            cluster.wait(1);
+        }
+        cluster.wait(10);
+        cluster.assert_quiet(Some(first));
+
+        cluster.kill(second);
+        cluster.wait_for_page(16);
+    });
+}
+
+#[test]
+fn split_votes_after_the_loss_of_one_node_are_quiet_but_the_loss_of_two_pages() {
+    lose_one_node_and_then_another(2, 1);
+}
+
+#[test]
+fn ignored_votes_after_the_loss_of_one_node_are_quiet_but_the_loss_of_two_pages() {
+    lose_one_node_and_then_another(3, 1);
+}
+
+#[test]
+fn a_first_election_is_quiet_but_one_that_nobody_answers_pages() {
+    Cluster::with(|cluster| {
+        // The group 0 has series of its own throughout.
+        cluster.pin([0]);
+        for group in 0..10 {
+            for id in 1..=3 {
+                cluster.start((group, id), [1, 2, 3]);
+            }
+        }
+        cluster.wait(9);
+        assert!(!cluster.survey().doubts.is_empty(), "groups without a leader are not healthy");
+        cluster.wait(30);
+        cluster.assert_quiet(None);
+
+        cluster.start((10, 3), [1, 2, 3]);
+        assert_eq!(cluster.wait_for_page(46), BTreeSet::from([&*name(10)]));
+    });
+}
+
+#[test]
+fn an_election_does_not_excuse_a_loop_that_stops() {
+    Cluster::with(|cluster| {
+        cluster.start((0, 1), [1, 2, 3]);
+        cluster.wait(3);
+        cluster.is_frozen = true;
+        cluster.wait_for_page(10);
+    });
+}
