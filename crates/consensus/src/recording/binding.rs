@@ -150,6 +150,11 @@ impl SeriesBinding {
     /// Makes the replica record into `series` from now on.
     pub fn hand_over(&self, series: &Arc<Series>, sampling: &Sampling, recorder: &WriteRecorder) {
         let mut state = self.state.lock();
+        // A series that ends is in one more snapshot. With this value, the diagnosis no longer reads the others,
+        // which may show a replica that has stopped only in order to leave.
+        if let Some(identity) = &state.identity {
+            identity.set(0.0);
+        }
         state.summary.restore(series);
         state.publish_identity(series);
         self.connect_outlets(series, state.parts, sampling, recorder);

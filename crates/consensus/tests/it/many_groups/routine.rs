@@ -125,3 +125,40 @@ fn an_election_does_not_excuse_a_loop_that_stops() {
         cluster.wait_for_page(10);
     });
 }
+
+/// Creates five groups in each second, and removes five older ones. Node 3 does both `lag` seconds after the others.
+fn come_and_go(cluster: &mut Cluster, lag: u64) {
+    const LIFETIME: u64 = 12;
+    let now = cluster.second;
+    let born = |ago: u64| now.checked_sub(ago).map_or(0..0, |second| 5 * second..5 * second + 5);
+    for (id, lag) in [(1, 0), (2, 0), (3, lag)] {
+        born(lag).for_each(|group| cluster.start((group, id), voters(group)));
+        born(lag + LIFETIME).for_each(|group| cluster.unregister((group, id)));
+    }
+    born(2).for_each(|group| cluster.campaign((group, voters(group)[0])));
+    cluster.wait(1);
+}
+
+fn come_and_go_quietly(lag: u64) {
+    Cluster::with(|cluster| {
+        const LASTING: u64 = 1_000;
+        cluster.create(LASTING, voters(0));
+        cluster.create(LASTING + 1, voters(1));
+        // These end while they have series, like any that have lately had a trouble.
+        cluster.pin([10, 21, 30]);
+        for _ in 0..24 {
+            come_and_go(cluster, lag);
+            cluster.assert_quiet(None);
+        }
+
+        cluster.kill(3);
+        cluster.wait(12);
+        let faults = cluster.survey().faults;
+        assert!(faults.iter().any(|it| it.diagnosis().node == Some("3")), "{faults:?}");
+    });
+}
+
+#[test]
+fn groups_that_come_and_go_blame_no_node() {
+    come_and_go_quietly(2);
+}
