@@ -2,6 +2,7 @@
 //!
 //! `cargo bench --bench group_pages -- TACHO` needs the absolute path of `tacho`, and `prometheus` on the `PATH`.
 //! Each fault has three processes and a Prometheus of its own, with the files of `tacho generate prometheus`.
+//! So does each kind of routine work, which must neither page nor blame a node that runs.
 //! All run side by side, for four minutes. The times follow from intervals and timeouts, so a debug build will do.
 
 mod node;
@@ -26,6 +27,7 @@ const INTERVAL: &str = "15s";
 const HEALTHY_FOR: Duration = Duration::from_secs(90);
 const FAULTY_FOR: Duration = Duration::from_secs(150);
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
+const DIAGNOSIS_INTERVAL: Duration = Duration::from_secs(15);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Fault {
@@ -33,10 +35,21 @@ enum Fault {
     Apply,
     Death,
     CutOff,
+    Moves,
+    SlowElections,
+    Churn,
 }
 
 impl Fault {
-    const ALL: [Fault; 4] = [Fault::Quorum, Fault::Apply, Fault::Death, Fault::CutOff];
+    const ALL: [Fault; 7] = [
+        Fault::Quorum,
+        Fault::Apply,
+        Fault::Death,
+        Fault::CutOff,
+        Fault::Moves,
+        Fault::SlowElections,
+        Fault::Churn,
+    ];
 
     fn title(self) -> &'static str {
         match self {
@@ -44,15 +57,27 @@ impl Fault {
             Fault::Apply => "one group's apply hangs on all nodes",
             Fault::Death => "two nodes die",
             Fault::CutOff => "one node is cut off from its peers",
+            Fault::Moves => "replicas are removed from one node, which is not told",
+            Fault::SlowElections => "one node dies, and elections begin after 10 to 20 s",
+            Fault::Churn => "five groups come and go in each second",
         }
     }
 
     fn nodes(self) -> &'static [usize] {
         match self {
-            Fault::Quorum | Fault::Apply => &[1, 2, 3],
+            Fault::Quorum | Fault::Apply | Fault::Churn => &[1, 2, 3],
             Fault::Death => &[2, 3],
-            Fault::CutOff => &[3],
+            Fault::CutOff | Fault::SlowElections => &[3],
+            Fault::Moves => &[1, 2],
         }
+    }
+
+    fn election_ticks(self) -> usize {
+        if self == Fault::SlowElections { node::SLOW_ELECTION_TICKS } else { node::ELECTION_TICKS }
+    }
+
+    fn is_routine(self) -> bool {
+        matches!(self, Fault::Moves | Fault::SlowElections | Fault::Churn)
     }
 }
 
@@ -89,6 +114,8 @@ struct Scenario {
     prometheus: Server,
     /// By severity and name.
     fired: BTreeMap<(String, String), Fired>,
+    /// Each node and known cause that `tacho diagnose` has named.
+    blamed: BTreeSet<(String, String)>,
 }
 
 fn start_prometheus(tacho: &str, targets: &[String]) -> Server {
@@ -110,7 +137,8 @@ impl Scenario {
         let (mut nodes, mut peers, mut targets) = (Vec::new(), Vec::new(), Vec::new());
         for id in ["1", "2", "3"] {
             let mut command = Command::new(std::env::current_exe()?);
-            command.args(["node", id]).stdin(Stdio::piped()).stdout(Stdio::piped());
+            command.args(["node", id, &fault.election_ticks().to_string()]);
+            command.stdin(Stdio::piped()).stdout(Stdio::piped());
             let mut node = Process(command.spawn()?);
             let mut line = String::new();
             BufReader::new(node.0.stdout.take().ok_or("no output")?).read_line(&mut line)?;
@@ -123,7 +151,7 @@ impl Scenario {
             node.tell(&peers.join(" "))?;
         }
         let prometheus = start_prometheus(tacho, &targets);
-        Ok(Scenario { fault, nodes, prometheus, fired: BTreeMap::new() })
+        Ok(Scenario { fault, nodes, prometheus, fired: BTreeMap::new(), blamed: BTreeSet::new() })
     }
 
     fn poll(&mut self, after: Duration) -> Result {
@@ -135,6 +163,19 @@ impl Scenario {
                 let entry = self.fired.entry((label("severity"), label("alertname")));
                 let fired = entry.or_insert(Fired { after, groups: BTreeSet::new() });
                 fired.groups.insert(label("group"));
+            }
+        }
+        Ok(())
+    }
+
+    fn diagnose(&mut self, tacho: &str) -> Result {
+        let server = format!("--prometheus={}", self.prometheus.address);
+        let output = Command::new(tacho).args(["diagnose", "--json", &server]).output()?;
+        let json: Value = serde_json::from_slice(&output.stdout)?;
+        for fault in json["faults"].as_array().ok_or("the diagnosis has no list of faults")? {
+            let field = |name| fault[name].as_str().unwrap_or("none").to_owned();
+            if fault["cause"] != "unknown" {
+                self.blamed.insert((field("node"), field("cause")));
             }
         }
         Ok(())
@@ -160,7 +201,12 @@ impl Scenario {
             Some(first) => println!("  paged after {:.0} s", first.as_secs_f64()),
             None => println!("  no page in {FAULTY_FOR:?}"),
         }
+        for (node, cause) in &self.blamed {
+            println!("  blamed node {node}: {cause}");
+        }
         match self.fault {
+            Fault::Moves | Fault::Churn => pages.is_empty() && self.blamed.is_empty(),
+            Fault::SlowElections => pages.is_empty() && self.blamed.iter().all(|it| it.0 == "3"),
             Fault::Quorum | Fault::Apply => named == BTreeSet::from([group_name(FAULTY_GROUP)]),
             Fault::Death => !pages.is_empty(),
             Fault::CutOff => pages.is_empty() && !self.fired.is_empty(),
@@ -168,12 +214,19 @@ impl Scenario {
     }
 }
 
-fn watch(scenarios: &mut [Scenario], span: Duration) -> Result {
+fn watch(scenarios: &mut [Scenario], span: Duration, tacho: &str) -> Result {
     let began = Instant::now();
+    let mut diagnosed_at = began;
     while began.elapsed() < span {
         std::thread::sleep(POLL_INTERVAL);
         for scenario in &mut *scenarios {
             scenario.poll(began.elapsed())?;
+        }
+        if diagnosed_at.elapsed() >= DIAGNOSIS_INTERVAL {
+            for scenario in scenarios.iter_mut().filter(|it| it.fault.is_routine()) {
+                scenario.diagnose(tacho)?;
+            }
+            diagnosed_at = Instant::now();
         }
     }
     Ok(())
@@ -192,7 +245,7 @@ fn measure(tacho: &str) -> Result {
     for fault in Fault::ALL {
         scenarios.push(Scenario::start(fault, tacho)?);
     }
-    watch(&mut scenarios, HEALTHY_FOR)?;
+    watch(&mut scenarios, HEALTHY_FOR, tacho)?;
     for scenario in &scenarios {
         let (served, fired) = (scenario.served_groups(), scenario.fired.keys());
         if served != GROUPS || !scenario.fired.is_empty() {
@@ -205,7 +258,7 @@ fn measure(tacho: &str) -> Result {
             nodes[id - 1].tell(&(*fault as usize).to_string())?;
         }
     }
-    watch(&mut scenarios, FAULTY_FOR)?;
+    watch(&mut scenarios, FAULTY_FOR, tacho)?;
     let mut result = Ok(());
     for scenario in &scenarios {
         if !scenario.report() {
@@ -219,7 +272,7 @@ fn main() -> Result {
     let arguments = Vec::from_iter(std::env::args().skip(1).filter(|word| word != "--bench"));
     match &arguments[..] {
         [tacho] => measure(tacho),
-        [mode, id] if mode == "node" => node::run(id.parse()?),
+        [mode, id, ticks] if mode == "node" => node::run(id.parse()?, ticks.parse()?),
         _ => Err("usage: cargo bench --bench group_pages -- /path/to/tacho".into()),
     }
 }

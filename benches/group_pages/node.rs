@@ -4,10 +4,10 @@
 
 use crate::{BUSY_GROUPS, FAULTY_GROUP, Fault, GROUPS, Result, group_name};
 use protobuf::Message as _;
-use raft::eraftpb::Message;
+use raft::eraftpb::{ConfChange, ConfChangeType, Entry, EntryType, Message};
 use raft::storage::MemStorage;
 use raft::{Config, RawNode, StateRole};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::net::{SocketAddr, UdpSocket};
 use std::sync::mpsc::{self, TryRecvError};
 use std::time::{Duration, Instant};
@@ -17,9 +17,13 @@ use tachometer::{Monitor, Registry};
 
 pub const TICK: Duration = Duration::from_millis(200);
 pub const ELECTION_TICKS: usize = 15;
+/// TiKV's election timeout.
+pub const SLOW_ELECTION_TICKS: usize = 50;
 const HEARTBEAT_TICKS: usize = 5;
 const CLIENT_TIMEOUT: Duration = Duration::from_secs(5);
 const MAX_DATAGRAM_BYTES: usize = 65_507;
+/// While groups come and go, these stay. One of the others is replaced in each tick, the oldest first.
+const LASTING_GROUPS: usize = GROUPS - 50;
 
 struct Write {
     index: u64,
@@ -29,17 +33,20 @@ struct Write {
 
 struct Replica {
     node: ProbedNode<MemStorage>,
+    probe: Probe,
     requests: Requests,
     /// A write that is dropped has failed.
     waiting: VecDeque<Write>,
     is_cut_off: bool,
     is_apply_hung: bool,
+    /// Whether it is removing node 3, which must not hear of that.
+    is_removing: bool,
 }
 
 impl Replica {
-    fn start(groups: &Groups, group: usize, id: u64) -> Result<Replica> {
+    fn start(groups: &Groups, group: usize, id: u64, election_tick: usize) -> Result<Replica> {
         let config = Config {
-            election_tick: ELECTION_TICKS,
+            election_tick,
             heartbeat_tick: HEARTBEAT_TICKS,
             check_quorum: true,
             pre_vote: true,
@@ -55,7 +62,33 @@ impl Replica {
             node.campaign()?;
         }
         let (requests, waiting) = (probe.requests(), VecDeque::new());
-        Ok(Replica { node, requests, waiting, is_cut_off: false, is_apply_hung: false })
+        Ok(Replica {
+            node,
+            probe,
+            requests,
+            waiting,
+            is_cut_off: false,
+            is_apply_hung: false,
+            is_removing: false,
+        })
+    }
+
+    /// Removes node 3 from the group, if this replica leads it.
+    fn remove_third(&mut self) -> Result {
+        if self.node.raft.state == StateRole::Leader {
+            self.is_removing = true;
+            let change_type = ConfChangeType::RemoveNode;
+            let change = ConfChange { change_type, node_id: 3, ..ConfChange::default() };
+            self.node.propose_conf_change(Vec::new(), change)?;
+        }
+        Ok(())
+    }
+
+    fn apply_changes(&mut self, entries: &[Entry]) -> Result {
+        for entry in entries.iter().filter(|it| it.entry_type == EntryType::EntryConfChange) {
+            self.node.apply_conf_change(&ConfChange::parse_from_bytes(&entry.data)?)?;
+        }
+        Ok(())
     }
 
     /// Takes a write if it leads.
@@ -80,7 +113,10 @@ impl Replica {
             messages.extend(ready.take_messages());
             self.node.store().wl().append(ready.entries())?;
             messages.extend(ready.take_persisted_messages());
-            messages.extend(self.node.advance_append(ready).take_messages());
+            self.apply_changes(ready.committed_entries())?;
+            let mut rest = self.node.advance_append(ready);
+            messages.extend(rest.take_messages());
+            self.apply_changes(rest.committed_entries())?;
             if !self.is_apply_hung {
                 self.node.advance_apply();
             }
@@ -92,13 +128,21 @@ impl Replica {
         }
         if self.is_cut_off {
             messages.clear();
+        } else if self.is_removing {
+            messages.retain(|message| message.to != 3);
         }
         Ok(messages)
     }
 }
 
 struct Host {
-    replicas: Vec<Replica>,
+    id: u64,
+    election_ticks: usize,
+    groups: Groups,
+    /// By the number of their group.
+    replicas: BTreeMap<usize, Replica>,
+    /// Since when groups come and go, and how many have.
+    churn: Option<(Instant, usize)>,
     socket: UdpSocket,
     peers: Vec<SocketAddr>,
     /// The next datagram for each node. Each message follows its group and its length, as `u16`s.
@@ -106,8 +150,35 @@ struct Host {
 }
 
 impl Host {
+    fn start_group(&mut self, group: usize) -> Result {
+        let replica = Replica::start(&self.groups, group, self.id, self.election_ticks)?;
+        self.replicas.insert(group, replica);
+        Ok(())
+    }
+
+    fn replica(&mut self, group: usize) -> Result<&mut Replica> {
+        Ok(self.replicas.get_mut(&group).ok_or("there is no such group")?)
+    }
+
+    /// This goes by the clock, so that the nodes agree although their ticks drift apart.
+    fn replace_groups(&mut self) -> Result {
+        while let Some((began, replaced)) = self.churn
+            && began.elapsed() > TICK * u32::try_from(replaced)?
+        {
+            if let Some(Replica { node, probe, .. }) =
+                self.replicas.remove(&(LASTING_GROUPS + replaced))
+            {
+                drop(node);
+                probe.unregister();
+            }
+            self.start_group(GROUPS + replaced)?;
+            self.churn = Some((began, replaced + 1));
+        }
+        Ok(())
+    }
+
     fn queue_messages(&mut self, group: usize) -> Result {
-        for message in self.replicas[group].handle_ready()? {
+        for message in self.replica(group)?.handle_ready()? {
             let bytes = message.write_to_bytes()?;
             let datagram = &mut self.outgoing[message.to as usize - 1];
             datagram.extend(u16::try_from(group)?.to_le_bytes());
@@ -128,10 +199,12 @@ impl Host {
     }
 
     fn tick(&mut self) -> Result {
-        for group in 0..GROUPS {
-            self.replicas[group].node.tick();
+        self.replace_groups()?;
+        for group in Vec::from_iter(self.replicas.keys().copied()) {
+            let replica = self.replica(group)?;
+            replica.node.tick();
             if group < BUSY_GROUPS {
-                self.replicas[group].write()?;
+                replica.write()?;
             }
             self.queue_messages(group)?;
         }
@@ -143,26 +216,33 @@ impl Host {
             let group = usize::from(u16::from_le_bytes([head[0], head[1]]));
             let (bytes, rest) = rest.split_at(u16::from_le_bytes([head[2], head[3]]).into());
             datagram = rest;
-            if !self.replicas[group].is_cut_off {
-                self.replicas[group].node.step(Message::parse_from_bytes(bytes)?)?;
+            if let Some(replica) = self.replicas.get_mut(&group).filter(|it| !it.is_cut_off) {
+                match replica.node.step(Message::parse_from_bytes(bytes)?) {
+                    // A response can come from a node that has been removed since.
+                    Ok(()) | Err(raft::Error::StepPeerNotFound) => {}
+                    Err(error) => return Err(error.into()),
+                }
                 self.queue_messages(group)?;
             }
         }
         self.send()
     }
 
-    fn begin(&mut self, fault: Fault) {
+    fn begin(&mut self, fault: Fault) -> Result {
         match fault {
-            Fault::Quorum => self.replicas[FAULTY_GROUP].is_cut_off = true,
-            Fault::Apply => self.replicas[FAULTY_GROUP].is_apply_hung = true,
-            Fault::CutOff => self.replicas.iter_mut().for_each(|it| it.is_cut_off = true),
-            Fault::Death => std::process::exit(1),
+            Fault::Quorum => self.replica(FAULTY_GROUP)?.is_cut_off = true,
+            Fault::Apply => self.replica(FAULTY_GROUP)?.is_apply_hung = true,
+            Fault::CutOff => self.replicas.values_mut().for_each(|it| it.is_cut_off = true),
+            Fault::Death | Fault::SlowElections => std::process::exit(1),
+            Fault::Moves => self.replicas.values_mut().try_for_each(Replica::remove_third)?,
+            Fault::Churn => self.churn = Some((Instant::now(), 0)),
         }
+        Ok(())
     }
 }
 
 /// Runs until its input ends.
-pub fn run(id: u64) -> Result {
+pub fn run(id: u64, election_ticks: usize) -> Result {
     // Only Prometheus evaluates rules.
     let (config, shared) = tachometer::config::Config::parse_all("history.enabled = false")?;
     let monitor = Monitor::builder().config(config, shared).listen("127.0.0.1:0").start()?;
@@ -172,19 +252,26 @@ pub fn run(id: u64) -> Result {
     let (sender, lines) = mpsc::channel();
     std::thread::spawn(move || std::io::stdin().lines().try_for_each(|line| sender.send(line)));
 
-    let mut host =
-        Host { replicas: Vec::new(), socket, peers: Vec::new(), outgoing: Default::default() };
+    let mut host = Host {
+        id,
+        election_ticks,
+        groups: Groups::register(Registry::global())?,
+        replicas: BTreeMap::new(),
+        churn: None,
+        socket,
+        peers: Vec::new(),
+        outgoing: Default::default(),
+    };
     for address in lines.recv()??.split(' ') {
         host.peers.push(address.parse()?);
     }
-    let groups = Groups::register(Registry::global())?;
     for group in 0..GROUPS {
-        host.replicas.push(Replica::start(&groups, group, id)?);
+        host.start_group(group)?;
     }
     let mut buffer = vec![0; MAX_DATAGRAM_BYTES];
     loop {
         match lines.try_recv() {
-            Ok(line) => host.begin(Fault::ALL[line?.parse::<usize>()?]),
+            Ok(line) => host.begin(Fault::ALL[line?.parse::<usize>()?])?,
             Err(TryRecvError::Empty) => {}
             Err(TryRecvError::Disconnected) => return Ok(()),
         }
