@@ -515,7 +515,9 @@ impl<'a> GroupFindings<'a> {
         match replica.loop_silence {
             Some(silence) => silence <= SILENCE && time - silence > TIME_TO_SHOW,
             // Its node counts a stall only once that has lasted.
-            None if replica.counts.is_some() => time > SILENCE + TIME_TO_SHOW,
+            None if replica.counts.is_some() => {
+                time > SILENCE + TIME_TO_SHOW && !self.evidence.is_heard_by(leader, &replica.id)
+            }
             None => {
                 // Nothing times its loop, so only what it does shows that it runs.
                 let has_timed_out = replica.quorum_absent > 0.0 && replica.followers.is_empty();

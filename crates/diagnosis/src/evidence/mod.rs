@@ -571,6 +571,14 @@ impl Evidence {
         found.pop().filter(|_| found.is_empty())
     }
 
+    /// Whether the node `id` responds to that of `leader` in any group. The link then works, and a group in which
+    /// it is silent may not exist there yet, or any more.
+    pub fn is_heard_by(&self, leader: &Replica, id: &str) -> bool {
+        let Some((_, counts)) = self.remainder(&leader.cluster, &leader.id) else { return false };
+        let of = |groups: &SortedMap<String, f64>| groups.get(id).copied().unwrap_or_default();
+        of(&counts.served) > of(&counts.awaiting) + counts.most(&["idle"])
+    }
+
     /// Returns the remainders of the known members of `group` that have not promoted it.
     pub fn peer_remainders(&self, group: usize) -> SortedMap<&str, &Replica> {
         let mut peer_remainders = SortedMap::new();

@@ -162,3 +162,8 @@ fn come_and_go_quietly(lag: u64) {
 fn groups_that_come_and_go_blame_no_node() {
     come_and_go_quietly(2);
 }
+
+#[test]
+fn groups_that_come_and_go_much_later_on_one_node_blame_no_node() {
+    come_and_go_quietly(9);
+}
