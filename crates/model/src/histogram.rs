@@ -300,12 +300,15 @@ pub trait HistogramExt {
     /// metric's `name`. With `_ms`, for example, values are billionths of a millisecond.
     fn set_time_unit(&mut self, name: &str);
 
-    /// Converts a histogram of whole units to `unit`, which must be billionths of those units.
-    /// Returns `None` for any other pair of units, and for a float histogram.
+    /// Converts a histogram of whole units to the unit of `definition`, which must be billionths of
+    /// those units. Returns `None` for any other pair of units, and for a float histogram.
     ///
     /// The count, sum, minimum and maximum stay exact. Each bucket always maps to the same target
     /// bucket, so a converted snapshot can be subtracted from a later one of the same series.
-    fn to_billionths(&self, unit: Unit) -> Option<HistogramSnapshot>;
+    fn to_billionths(&self, definition: &Definition) -> Option<HistogramSnapshot>;
+
+    /// Like [`HistogramExt::to_billionths`], for the unit of a `later` snapshot of the same series.
+    fn to_billionths_of(&self, later: &HistogramSnapshot) -> Option<HistogramSnapshot>;
 }
 
 impl HistogramExt for HistogramSnapshot {
@@ -402,8 +405,15 @@ impl HistogramExt for HistogramSnapshot {
         }
     }
 
-    fn to_billionths(&self, unit: Unit) -> Option<HistogramSnapshot> {
-        if self.explicit.is_some() { None } else { self.scaled_to(unit) }
+    fn to_billionths(&self, definition: &Definition) -> Option<HistogramSnapshot> {
+        let mut converted = self.scaled_to(definition.unit)?;
+        // Histograms with different units of time can be neither merged nor subtracted.
+        converted.set_time_unit(&definition.name);
+        Some(converted)
+    }
+
+    fn to_billionths_of(&self, later: &HistogramSnapshot) -> Option<HistogramSnapshot> {
+        Some(HistogramSnapshot { scale: later.scale, ..self.scaled_to(later.unit)? })
     }
 }
 

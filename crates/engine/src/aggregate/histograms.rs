@@ -246,7 +246,7 @@ fn read_external(
         && columns.histograms[index].unit() == family.definition.unit
         && columns.cumulative[index].get().is_none_or(|counts| counts.len() == family.bounds.len());
     if !is_up_to_date {
-        let scaled = external.histogram.to_billionths(family.definition.unit);
+        let scaled = external.histogram.to_billionths(&family.definition);
         let histogram = scaled.map_or_else(|| external.histogram.clone(), Arc::new);
         columns.set(index, row(histogram, external.version));
     }

@@ -36,10 +36,10 @@ pub(super) fn row(
         None => HistogramSnapshot::empty_of(definition),
     };
     let integers = cutter.counts(slot).and_then(|counts| {
-        HistogramSnapshot::new(definition.precision, Unit::None, counts.clone()).to_billionths(unit)
+        HistogramSnapshot::new(definition.precision, Unit::None, counts.clone())
+            .to_billionths(definition)
     });
-    if let Some(mut integers) = integers.filter(|integers| !integers.is_empty()) {
-        integers.set_time_unit(&definition.name);
+    if let Some(integers) = integers.filter(|integers| !integers.is_empty()) {
         let merged = histogram.merge(&integers);
         debug_assert!(merged.is_ok(), "both have the same precision and unit");
     }

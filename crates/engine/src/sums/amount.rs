@@ -24,12 +24,12 @@ pub(super) fn merge(
     part: &HistogramSnapshot,
     definition: &Definition,
 ) {
-    if let Some(converted) = sum.to_billionths(definition.unit) {
+    if let Some(converted) = sum.to_billionths(definition) {
         *sum = converted;
     }
     // This fails only if the name was registered again as another metric, to which the old values
     // do not belong.
-    let _ = sum.merge(part.to_billionths(definition.unit).as_ref().unwrap_or(part));
+    let _ = sum.merge(part.to_billionths(definition).as_ref().unwrap_or(part));
 }
 
 /// Combines two values of a counter or gauge of `kind`, given as their bits. Counters are always
@@ -184,7 +184,7 @@ impl Amount {
                 *self = Amount::Float(*count as f64 / from.unit.divisor() as f64);
             }
             Amount::Histogram(histogram) => {
-                if let Some(converted) = histogram.to_billionths(to.unit) {
+                if let Some(converted) = histogram.to_billionths(to) {
                     *histogram = Arc::new(converted);
                 }
             }

@@ -10,7 +10,7 @@ use tachometer::{
     Snapshot, StatsdEncoder, Temporality, Unit, group,
 };
 use tachometer::{JsonEncoder, JsonSnapshot, JsonValue};
-use tachometer_engine::columns::{RemovedSeries, SnapshotPreparer};
+use tachometer_engine::columns::{LabelSums, RemovedSeries, SnapshotPreparer, SumOver};
 use test_support::process::isolated_stderr;
 use test_support::{
     manual_engine, manual_engine_with_clock, render_text, run_isolated, text_format,
@@ -303,6 +303,24 @@ fn a_removed_series_is_sent_in_the_new_unit() {
     assert_eq!(left("wait_seconds_sum", &[]), Some("3"));
     assert_eq!(left("wait_seconds_bucket", &[("le", "2.5")]), Some("0"));
     assert_eq!(left("wait_seconds_bucket", &[("le", "5.0")]), Some("1"));
+}
+
+#[test]
+fn a_sum_over_labels_keeps_the_integers_of_a_series_that_ended_before_the_first_duration() {
+    for (name, sum) in [("wait_seconds", 3.25), ("wait_ms", 253.0), ("wait_us", 250_003.0)] {
+        let registry = Registry::new();
+        let engine = manual_engine(&registry);
+        let wait = registry.metric(name, "Wait.").family::<Histogram, 1>(["side"]).unwrap();
+        let mut over = SumOver::new();
+        over.add("side", name);
+        let mut sums = LabelSums::new(&engine.handle(), &over).unwrap();
+        wait.member(["left"]).record(3);
+        for _ in 0..5 {
+            sums.combine(&engine.refresh());
+        }
+        wait.at(["right"]).record_duration(QUARTER_SECOND);
+        assert_eq!(totals(&sums.combine(&engine.refresh()), name, &[]), (2, sum), "{name}");
+    }
 }
 
 #[test]

@@ -119,8 +119,7 @@ impl HistogramSnapshot {
 
         // If the series recorded its first duration between the snapshots, it switched to a finer
         // unit. Convert `earlier` to that unit before subtracting.
-        let converted = earlier.to_billionths(self.unit);
-        let converted = converted.map(|it| HistogramSnapshot { scale: self.scale, ..it });
+        let converted = earlier.to_billionths_of(self);
         let (added, earlier) = if let Some(converted) = &converted
             && converted.precision == self.precision
             && let Some(added) = self.counts.since(&converted.counts)

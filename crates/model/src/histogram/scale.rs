@@ -8,13 +8,14 @@ use tachometer_kernel::histogram::{Counts, Extremes};
 
 impl HistogramSnapshot {
     /// Multiplies all values by a billion, and gives the result `unit`. Returns `None` unless
-    /// `unit` is a billionth of the histogram's unit. This implements
+    /// `unit` is a billionth of the histogram's unit, and for a float histogram. This implements
     /// [`HistogramExt::to_billionths`](super::HistogramExt::to_billionths).
     pub(super) fn scaled_to(&self, unit: Unit) -> Option<HistogramSnapshot> {
         if !matches!(
             (self.unit, unit),
             (Unit::None | Unit::Seconds, Unit::Nanoseconds) | (Unit::None, Unit::Billionths)
-        ) {
+        ) || self.explicit.is_some()
+        {
             return None;
         }
         let factor = u128::from(unit.divisor());

@@ -94,7 +94,7 @@ impl FinalValue {
     /// happened after this series was removed.
     fn rescaled(&self, definition: &Arc<Definition>, bounds: &[u64]) -> Option<FinalValue> {
         let StoredValue::Histogram(row) = &self.value else { return None };
-        let histogram = Arc::new(row.histogram.to_billionths(definition.unit)?);
+        let histogram = Arc::new(row.histogram.to_billionths(definition)?);
         let converted = Definition { unit: definition.unit, ..(*self.definition).clone() };
         if converted != **definition {
             return None;

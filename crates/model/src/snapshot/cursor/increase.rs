@@ -99,7 +99,7 @@ impl HistogramIncrease {
     fn subtract(&mut self, now: &HistogramSnapshot, earlier: &HistogramSnapshot) -> bool {
         // A histogram switches to a finer unit when it records its first duration. If that happened
         // since `earlier`, convert `earlier` to the new unit.
-        let rescaled = earlier.to_billionths(now.unit());
+        let rescaled = earlier.to_billionths_of(now);
         let earlier = rescaled.as_ref().unwrap_or(earlier);
         self.earlier_sum = earlier.sum_exported();
         self.cumulative.clear();
