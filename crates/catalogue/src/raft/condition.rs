@@ -61,7 +61,8 @@ bundle! {
                    .description("This node has no log, and no visible node is a member of its group any more. Writes fail.")
                    .action("Check that the nodes have their data directories. Restore those, or form the group again."));
         /// How long a voter has been without a quorum: a leader without responses from a majority
-        /// of each set of voters, or another voter without a leader. 0 while it has one.
+        /// of each set of voters, or another voter without a leader. 0 while it has one, and
+        /// during an ordinary election of one of many groups.
         pub quorum_absent: Gauge = "quorum_absent_seconds", unit(Unit::Seconds)
             => asks("Has a node lost its quorum?"), titled("Time without a quorum"), itemized(), itemizes_above(0.0),
                alert(Alert::when("RaftNoQuorum", unless_served("raft_quorum_absent_seconds > 2"))
@@ -82,7 +83,7 @@ bundle! {
         /// Whether the node is a leader that can commit: 1 if it has a quorum and accepts proposals,
         /// and no commit, log write, apply or turn of its loop has been outstanding for 3 s, nor a
         /// client's write while no other ended; otherwise 0. NaN while its loop is silent and may be
-        /// idle, or is idle without a leader.
+        /// idle, is idle without a leader, or is in an ordinary election of one of many groups.
         pub serving: Gauge = "serving"
             => asks("Which node accepts writes?"), titled("Serving"), combined(Min), itemized(), states(YES_NO),
                step("raft:proposals_failing:rate5s", failing_proposals()),

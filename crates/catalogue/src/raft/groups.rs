@@ -25,7 +25,7 @@ bundle! {
                    .description("No leader is known to serve {{ $value }} of this node's groups, and too many of its \
                                  replicas are in trouble for each to have an alert.")
                    .action("List the troubled groups in this node's dashboard, and check the nodes that they share."));
-        /// Groups that this node serves as their leader or leads while they are idle, for each `member` that they have, itself included.
+        /// Groups that this node serves as their leader or leads while they are idle, for each `member` that they have or recently had, itself included.
         pub served: Family<Gauge, 1> = "groups_served", keys(["member"])
             => asks("How many groups of each node have a serving leader?"), titled("Groups served"), combined(Sum);
         /// Groups that this node leads, and in which a `follower` does not respond.
