@@ -11,6 +11,7 @@ use tachometer::{
 };
 use tachometer::{JsonEncoder, JsonSnapshot, JsonValue};
 use tachometer_engine::columns::{LabelSums, RemovedSeries, SnapshotPreparer, SumOver};
+use tachometer_engine::runtime::EngineExt as _;
 use test_support::process::isolated_stderr;
 use test_support::{
     manual_engine, manual_engine_with_clock, render_text, run_isolated, text_format,
