@@ -67,11 +67,34 @@ impl Alertmanager {
         Self { server, webhook }
     }
 
-    fn post(&self, alert: &Value) {
-        let (headers, body) = ("Content-Type: application/json\r\n", json!([alert]).to_string());
-        let (status, answer) =
-            self.server.http_request("POST", "/api/v2/alerts", headers, body.as_bytes());
+    fn send(&self, path: &str, body: &Value) {
+        let (headers, body) = ("Content-Type: application/json\r\n", body.to_string());
+        let (status, answer) = self.server.http_request("POST", path, headers, body.as_bytes());
         assert_eq!(status, 200, "{answer}");
+    }
+
+    fn post(&self, alert: &Value) {
+        self.send("/api/v2/alerts", &json!([alert]));
+    }
+
+    /// Silences the node with the label `name` and `value`, and then sends all `alerts` at once.
+    fn post_silenced(&self, namespace: &str, (name, value): (&str, &str), alerts: &[&Labels]) {
+        let time = |time| humantime::format_rfc3339_millis(time).to_string();
+        let matcher = |name, value| json!({"name": name, "value": value, "isRegex": false});
+        let now = SystemTime::now();
+        let silence = json!({
+            "matchers": [matcher("namespace", namespace), matcher(name, value)],
+            "startsAt": time(now), "endsAt": time(now + Duration::from_secs(3_600)),
+            "createdBy": "operator", "comment": "repair",
+        });
+        self.send("/api/v2/silences", &silence);
+        let mut body = Vec::new();
+        for labels in alerts {
+            let mut alert = json!({"labels": labels});
+            alert["labels"]["namespace"] = namespace.into();
+            body.push(alert);
+        }
+        self.send("/api/v2/alerts", &body.into());
     }
 
     fn inbox(&self, namespace: &str) -> Inbox {
@@ -148,16 +171,21 @@ fn a_lost_quorum_is_one_page_in_a_cluster_with_a_label() {
     assert_eq!(score["verdicts"]["OnePage"], json!({"Ok": null}));
 }
 
-#[test]
-#[ignore = "needs Alertmanager"]
-fn each_recording_is_at_most_one_page_and_four_messages() {
+/// Returns the alerts that fire in each second of each recording.
+fn replay_recordings() -> BTreeMap<String, Vec<BTreeSet<Labels>>> {
     let mut runs = BTreeMap::new();
     for entry in fs::read_dir(RECORDINGS).unwrap() {
         let path = entry.unwrap().path();
         let firing = Vec::<BTreeSet<Labels>>::deserialize(&score(&path)["firing"]).unwrap();
         runs.insert(path.file_stem().unwrap().to_str().unwrap().to_owned(), firing);
     }
+    runs
+}
 
+#[test]
+#[ignore = "needs Alertmanager"]
+fn each_recording_is_at_most_one_page_and_four_messages() {
+    let runs = replay_recordings();
     // They run at once, so each must page during the outages of the others.
     let alertmanager = Alertmanager::start();
     thread::scope(|scope| {
@@ -206,4 +234,58 @@ fn an_outage_hides_its_symptoms_but_no_other_fault() {
     let inbox = alertmanager.inbox("n");
     // The two clusters, the split brain and the unrelated alert.
     assert_eq!((inbox.pages, inbox.alert_names), (4, expected));
+}
+
+#[test]
+#[ignore = "needs Alertmanager"]
+fn a_silenced_node_hides_no_page_of_another_node_or_of_the_clients() {
+    let alertmanager = Alertmanager::start();
+    for label in ["instance", "replica", "pod_name"] {
+        let page = |name: &str, node: Option<&str>| {
+            let shared =
+                [("alertname", name), ("severity", "critical"), ("component", "consensus")];
+            let labels = shared.into_iter().chain(node.map(|node| (label, node)));
+            Labels::from_iter(labels.map(|(name, value)| (name.to_owned(), value.to_owned())))
+        };
+        let alerts = [
+            &page("RaftNoQuorum", Some("3")),
+            &page("RaftNoLeader", Some("3")),
+            &page("RaftWritesFailing", Some("1")),
+            &page("RaftClientsUnserved", None),
+        ];
+        alertmanager.post_silenced(label, (label, "3"), &alerts);
+        let expected =
+            BTreeSet::from(["RaftClientsUnserved", "RaftWritesFailing"].map(String::from));
+        wait_until("both pages", || alertmanager.inbox(label).alert_names == expected);
+    }
+}
+
+#[test]
+#[ignore = "needs Alertmanager"]
+fn each_recording_of_an_outage_pages_with_any_one_node_silenced() {
+    let (runs, alertmanager) = (replay_recordings(), Alertmanager::start());
+    let mut namespaces = Vec::new();
+    for (name, firing) in &runs {
+        // Each set of pages that lasts long enough to be sent while the group commits or serves nothing.
+        let mut seconds = BTreeMap::<Vec<&Labels>, usize>::new();
+        for alerts in firing {
+            let pages = alerts.iter().filter(|labels| labels["severity"] == "critical");
+            *seconds.entry(pages.collect()).or_default() += 1;
+        }
+        let is_outage = |labels: &&Labels| {
+            ["RaftNoQuorum", "RaftClientsUnserved"].contains(&labels["alertname"].as_str())
+        };
+        seconds.retain(|pages, seconds| *seconds >= TIME_TO_PAGE && pages.iter().any(is_outage));
+        for (index, pages) in seconds.keys().enumerate() {
+            for node in BTreeSet::from_iter(pages.iter().filter_map(|it| it.get("instance"))) {
+                let namespace = format!("{name} {index} {node}");
+                alertmanager.post_silenced(&namespace, ("instance", node), pages);
+                namespaces.push((namespace, pages.clone()));
+            }
+        }
+    }
+    assert!(namespaces.iter().any(|(name, _)| name.starts_with("kill-majority-41")));
+    for (name, pages) in &namespaces {
+        wait_until(&format!("a page for {name}: {pages:?}"), || alertmanager.inbox(name).pages > 0);
+    }
 }

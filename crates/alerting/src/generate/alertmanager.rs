@@ -2,6 +2,9 @@
 //!
 //! Pages and warnings are separate groups, because a page that joined a group of warnings would wait for
 //! that group's interval. An alert is inhibited only if its [`Role`] in the catalogue says so.
+//!
+//! A silenced alert still inhibits. A node's page therefore inhibits only the pages of that node, or else
+//! silencing one node for repair would hide the outage of its cluster.
 
 use tachometer_catalogue::labels::GROUP_LABELS;
 use tachometer_catalogue::meaning::{CLUSTER_ALERTS, Role, names};
@@ -30,10 +33,10 @@ pub fn alertmanager_config(roles: &[(String, String)], webhook: &str) -> String 
     # Some warnings outlast their fault by five minutes.
     group_interval: 10m
 inhibit_rules:
-# An outage stands for the pages that follow from it.
+# An outage stands for the pages that follow from it, but a node speaks only for itself.
 - source_matchers: ['alertname =~ "{outages}"']
   target_matchers: ['alertname =~ "{consequences}"']
-  equal: [{cluster}, {group}]
+  equal: [{cluster}, {group}, {node}]
 # A page stands for the warnings that point to no cause.
 - source_matchers: ['alertname =~ "(Raft|HotStuff).*"', 'severity = "critical"', 'component = "consensus"']
   target_matchers: ['alertname =~ "{symptoms}"', 'severity = "warning"']
@@ -46,6 +49,7 @@ receivers:
 "#,
         cluster = roles.clusters().join(", "),
         group = GROUP_LABELS.join(", "),
+        node = roles.nodes(),
         damage = names(Role::Damage).join("|"),
         outages = names(Role::Outage).join("|"),
         consequences = names(Role::Consequence).join("|"),
