@@ -22,7 +22,6 @@ pub(super) struct ReplicaState {
     /// Whether the row can end. That of a dropped probe stays to show a failure, or a member that is missing.
     pub is_gone: bool,
     pub node: Option<NodeNumber>,
-    pub last_leader: Option<NodeNumber>,
     pub former_leader: Option<NodeNumber>,
     pub is_last_leader: bool,
     pub needs_leader: bool,
@@ -71,7 +70,6 @@ impl ReplicaState {
                 && !reads.are_waiting,
             is_gone: summary.is_abandoned && !has_failed && !summary.is_member,
             node: summary.node.as_ref().map(|name| nodes.number(name)),
-            last_leader: summary.last_leader.as_ref().map(|name| nodes.number(name)),
             former_leader: summary.former_leader.as_ref().map(|name| nodes.number(name)),
             is_last_leader: summary.last_leader == summary.node,
             needs_leader: takes_part && !is_idle_without_leader,

@@ -2,9 +2,10 @@
 
 use super::group::Group;
 use super::nodes::NodeNumber;
-use super::trouble::{Class, Conditions, MAX_WITH_SPARE_EXAMPLES};
+use super::trouble::{Class, Conditions};
 use std::cmp::Reverse;
 use std::sync::Arc;
+use tachometer_catalogue::raft::rows::EXAMPLES;
 
 /// The numbers of groups that concern one node.
 #[derive(Clone, Copy, Default)]
@@ -87,11 +88,10 @@ impl ScanTotals {
     #[inline]
     pub fn offer(&mut self, class: Class, rank: Rank, group: &Arc<Group>) {
         let examples = entry(&mut self.classes, class);
-        let (_, most) = class.subject.examples();
-        if examples.get(most - 1).is_none_or(|(last, _)| rank < *last) {
+        if examples.get(EXAMPLES - 1).is_none_or(|(last, _)| rank < *last) {
             let position = examples.partition_point(|(other, _)| *other <= rank);
             examples.insert(position, (rank, group.clone()));
-            examples.truncate(most);
+            examples.truncate(EXAMPLES);
         }
     }
 
@@ -123,21 +123,15 @@ impl ScanTotals {
         }
     }
 
-    /// Returns all examples, the most urgent first. Each class has its first before any has its second, and
-    /// the spare ones come last.
+    /// Returns all examples, the most urgent first. Each class has its first before any has its second.
     pub fn examples(&mut self) -> Vec<(Class, Arc<Group>)> {
         self.classes.sort_by_key(|(class, _)| *class);
         let mut all = Vec::new();
-        let mut spare = Vec::new();
-        for nth in 0..MAX_WITH_SPARE_EXAMPLES {
+        for nth in 0..EXAMPLES {
             for (class, examples) in &self.classes {
-                let (least, _) = class.subject.examples();
-                let list = if nth < least { &mut all } else { &mut spare };
-                list.extend(examples.get(nth).map(|(_, group)| (*class, group.clone())));
+                all.extend(examples.get(nth).map(|(_, group)| (*class, group.clone())));
             }
         }
-        spare.truncate(MAX_WITH_SPARE_EXAMPLES.saturating_sub(all.len()));
-        all.extend(spare);
         all
     }
 }

@@ -508,29 +508,6 @@ impl Node {
         }
     }
 
-    /// Reports that the node `id` has been removed, or `has_campaigned` although it is no member. A leader among
-    /// many groups counts its group as served for that node too, for this many `ticks`.
-    #[cfg(feature = "raft-base")]
-    #[cold]
-    pub(crate) fn note_former_member(&mut self, id: u64, has_campaigned: bool, ticks: u64) {
-        use crate::series::summary::FormerMember;
-        if !self.shared.replica.registration.is_row() {
-            return;
-        }
-        let (name, now) = (Arc::<str>::from(id.to_string()), now());
-        let expires_at = now + self.time.tick_length() * ticks;
-        self.timeline.summarize(|summary| {
-            let all = &mut summary.former_members;
-            all.retain(|other| other.name != name && other.expires_at > now);
-            // The one that is forgotten counts as unserved, so it pages.
-            if all.len() == MAX_UNLISTED {
-                all.remove(0);
-            }
-            all.push(FormerMember { name, has_campaigned, expires_at });
-        });
-        self.timeline.on_changed();
-    }
-
     /// Runs `change` on the probe's state, unless a newer node has started.
     fn with_state(&self, change: impl FnOnce(&mut State)) {
         let mut state = self.shared.state.lock();

@@ -1,6 +1,6 @@
 //! Translates the `Ready`s, the messages and the state of a `raft` node into calls of the probe.
 
-use super::election::{Election, LONGEST_ROUND};
+use super::election::Election;
 use super::probe::Probe;
 use super::proposals::Proposals;
 use super::reads::IndexReads;
@@ -245,11 +245,6 @@ impl Observer {
         } else {
             node.set_members(&voters, &members.learners);
         }
-        for peer in self.peers.iter().filter(|peer| raft.prs().get(peer.id).is_none()) {
-            if !is_replayed {
-                node.note_former_member(peer.id, false, ticks_to_remember(raft));
-            }
-        }
         self.peers.retain(|peer| raft.prs().get(peer.id).is_some());
         for (&id, _) in raft.prs().iter() {
             if id != raft.id && self.peers.iter().all(|peer| peer.id != id) {
@@ -385,11 +380,6 @@ fn report_accepting<T: Storage>(node: &mut Node, raft: &Raft<T>) {
     node.set_accepting(raft.lead_transferee.is_none() && raft.prs().get(raft.id).is_some());
 }
 
-/// Returns the ticks within which a replica that has not heard of its removal asks for votes, with time to spare.
-fn ticks_to_remember<T: Storage>(raft: &Raft<T>) -> u64 {
-    (LONGEST_ROUND + 1) * raft.election_timeout() as u64
-}
-
 impl Drop for Observer {
     fn drop(&mut self) {
         // Count all outstanding proposals as errors.
@@ -497,9 +487,6 @@ impl Observer {
                     self.count_vote(from);
                 }
                 return has_more;
-            }
-            (MsgRequestVote | MsgRequestPreVote, None) => {
-                node.note_former_member(from, true, ticks_to_remember(raft));
             }
             (MsgAppend | MsgHeartbeat, peer) => {
                 if term >= raft.term || peer.is_some() {

@@ -5,7 +5,7 @@
 
 use super::run::{Report, Target, culprit, start_rules};
 use protobuf::Message as _;
-use raft::eraftpb::{ConfChange, ConfChangeType, Entry, EntryType, Message};
+use raft::eraftpb::{ConfChange, Entry, EntryType, Message};
 use raft::storage::MemStorage;
 use raft::{Config, RawNode, StateRole};
 use std::collections::{BTreeMap, BTreeSet};
@@ -147,23 +147,6 @@ impl Cluster {
     pub fn leader(&self, group: u64) -> Option<Place> {
         let mut replicas = self.replicas.range((group, 0)..(group + 1, 0));
         replicas.find(|(_, it)| it.node.raft.state == StateRole::Leader).map(|(place, _)| *place)
-    }
-
-    fn change(&mut self, (group, node_id): Place, change_type: ConfChangeType) {
-        let change = ConfChange { node_id, change_type, ..ConfChange::default() };
-        let leader = self.leader(group).unwrap();
-        let leader = self.replicas.get_mut(&leader).unwrap();
-        leader.node.propose_conf_change(Vec::new(), change).unwrap();
-        self.deliver(group);
-    }
-
-    /// Replaces a follower with one on the node `to`. The old one does not hear of its removal.
-    pub fn replace(&mut self, old: Place, to: u64, first_voters: [u64; 3]) {
-        self.start((old.0, to), first_voters);
-        self.change((old.0, to), ConfChangeType::AddNode);
-        self.deaf.insert(old);
-        self.change(old, ConfChangeType::RemoveNode);
-        self.deaf.remove(&old);
     }
 
     /// Passes the messages of `group` on until there are no more.

@@ -3,68 +3,14 @@
 use super::cluster::{Cluster, name};
 use std::collections::BTreeSet;
 
-/// Node 3 is a follower in each of these groups.
-fn voters(group: u64) -> [u64; 3] {
-    if group.is_multiple_of(2) { [1, 2, 3] } else { [2, 1, 3] }
-}
-
 /// Each of the three nodes leads a third of these groups.
 fn spread(group: u64) -> [u64; 3] {
     [0, 1, 2].map(|nth| (group + nth) % 3 + 1)
 }
 
-/// Moves a replica from node 3 to node 4 every 3 s, and unregisters the old one a minute later.
-fn rebalance(cluster: &mut Cluster) {
-    let group = cluster.second / 3;
-    cluster.create(group, voters(group));
-    cluster.wait(1);
-    cluster.replace((group, 3), 4, voters(group));
-    if let Some(earlier) = group.checked_sub(20) {
-        cluster.unregister((earlier, 3));
-    }
-    cluster.wait(2);
-}
-
-#[test]
-fn steady_moves_are_quiet_and_hide_no_group_that_loses_two_nodes() {
-    Cluster::with(|cluster| {
-        const LOST: u64 = 1_000;
-        cluster.create(LOST, [5, 6, 3]);
-        while cluster.second < 120 {
-            rebalance(cluster);
-        }
-        cluster.assert_quiet(None);
-
-        cluster.kill(5);
-        cluster.kill(6);
-        while cluster.second < 120 + 48 {
-            rebalance(cluster);
-        }
-        assert_eq!(cluster.wait_for_page(0), BTreeSet::from([&*name(LOST)]));
-    });
-}
-
-#[test]
-fn a_node_that_returns_after_its_replicas_have_moved_is_quiet_until_one_of_those_groups_fails() {
-    Cluster::with(|cluster| {
-        const GROUPS: u64 = 80;
-        for group in 0..GROUPS {
-            cluster.start((group, 1), voters(group));
-            cluster.start((group, 2), voters(group));
-            cluster.campaign((group, voters(group)[0]));
-            cluster.replace((group, 3), 4, voters(group));
-        }
-        // The leaders forget that they have removed it.
-        cluster.wait(32);
-        for group in 0..GROUPS {
-            cluster.start((group, 3), voters(group));
-        }
-        cluster.wait(60);
-        cluster.assert_quiet(None);
-
-        cluster.deaf.extend([1, 2, 4].map(|id| (7, id)));
-        assert!(cluster.wait_for_page(16).contains(&*name(7)));
-    });
+/// Node 3 is a follower in each of these groups.
+fn voters(group: u64) -> [u64; 3] {
+    if group.is_multiple_of(2) { [1, 2, 3] } else { [2, 1, 3] }
 }
 
 fn lose_one_node_and_then_another(first: u64, second: u64) {
