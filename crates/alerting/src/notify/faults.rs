@@ -19,7 +19,7 @@ use crate::rules::{Alert, Rules};
 use episode::{Episode, LAPSE_MS, Situation};
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
-use tachometer_catalogue::meaning::is_about_safety;
+use tachometer_catalogue::meaning::{Role, is_about_safety, role};
 use tachometer_diagnosis::Diagnosis;
 use tachometer_query::Labels;
 use tachometer_support::limits::MAX_WEBHOOK_ALERTS;
@@ -52,6 +52,11 @@ pub(super) struct Faults {
 
 fn group_of(reported: &ReportedAlert) -> GroupName {
     reported.incident.identity.webhook_group()
+}
+
+/// Whether the alert with this name says that data is lost, or that replicas may disagree.
+fn cannot_wait(alert: &str) -> bool {
+    role(alert) == Some(Role::Damage) || is_about_safety(alert)
 }
 
 impl Faults {
@@ -108,7 +113,7 @@ impl Faults {
         due
     }
 
-    /// Holds the changes that have a fault, and returns the others. A violation of safety does not wait.
+    /// Holds the changes that have a fault, and returns the others. Some [`cannot_wait`].
     fn hold(&mut self, now_ms: i64, changed: Vec<ReportedAlert>) -> Changes {
         let mut due = Changes::new();
         for change in changed {
@@ -120,7 +125,7 @@ impl Faults {
                 due.get_or_default(group_of(&change)).push(change);
                 continue;
             }
-            if change.is_firing() && labels.get("alertname").is_some_and(is_about_safety) {
+            if change.is_firing() && labels.get("alertname").is_some_and(cannot_wait) {
                 due.get_or_default(group_of(&change));
             }
             let since_ms = self.held.get(labels).map_or(now_ms, |held| held.since_ms);

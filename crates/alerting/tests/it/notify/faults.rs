@@ -30,6 +30,7 @@ groups:
   - {alert: RaftRpcErrors, expr: 'leader{group="rpc"} == 0', labels: {component: network}}
   - {alert: HotStuffPeerSilent, expr: 'leader{group="peer"} == 0', labels: {component: network, peer: v2}}
   - {alert: RaftSplitBrain, expr: 'leader{group="split"} == 0', labels: {severity: critical, component: consensus}}
+  - {alert: RaftLogsLost, expr: 'leader{group="logs"} == 0', labels: {severity: critical, component: consensus}}
   - {alert: RaftReadsFailing, expr: 'leader{group="reads"} == 0', labels: &page_a {severity: critical, component: consensus, group: a}}
   - {alert: RaftWritesFailing, expr: 'leader{group="failing"} == 0', labels: *page_a}
   - {alert: RaftNoQuorum, expr: 'leader{group="quorum"} == 0', labels: *page_a}
@@ -192,9 +193,13 @@ fn a_second_fault_of_a_cluster_is_announced_and_closed_during_the_first() {
 
 #[test]
 fn an_unexplained_symptom_waits_five_minutes_unless_it_names_a_node_or_is_about_safety() {
-    for (name, seconds, is_sent) in
-        [("rpc", 290, false), ("rpc", 301, true), ("peer", 11, true), ("split", 1, true)]
-    {
+    for (name, seconds, is_sent) in [
+        ("rpc", 290, false),
+        ("rpc", 301, true),
+        ("peer", 11, true),
+        ("split", 1, true),
+        ("logs", 1, true),
+    ] {
         let mut channel = Channel::new();
         channel.step(&["writes", "disk"]);
         channel.stay(seconds, &["writes", "disk", name]);
