@@ -84,6 +84,10 @@ pub struct PrometheusFiles {
     /// fleet`.
     #[arg(long)]
     pub honor_labels: bool,
+
+    /// Alertmanager that gets the alerts. Can be repeated. Without one, Prometheus notifies nobody.
+    #[arg(long = "alertmanager", value_name = "HOST:PORT")]
+    pub alertmanagers: Vec<String>,
 }
 
 #[derive(Clone, Debug, Args)]
@@ -119,12 +123,16 @@ pub fn run(command: &GenerateCommand) -> anyhow::Result<String> {
         GenerateCommand::Rules(RuleFiles { files, interval }) => {
             write_all(&files.out, rule_files(files, *interval, Server::Any)?)
         }
-        GenerateCommand::Prometheus(PrometheusFiles { files, targets, interval, honor_labels }) => {
+        GenerateCommand::Prometheus(args) => {
+            let PrometheusFiles { files, targets, interval, honor_labels, alertmanagers } = args;
             let mut texts = rule_files(files, *interval, Server::Prometheus)?;
             let mut scrape =
                 Scrape::new(targets.clone()).interval(*interval).honor_labels(*honor_labels);
             for (path, _) in &texts {
                 scrape = scrape.rule_file(path.clone());
+            }
+            for address in alertmanagers {
+                scrape = scrape.alertmanager(address);
             }
             texts.push(("prometheus.yml".to_owned(), scrape.to_yaml()?));
             write_all(&files.out, texts)

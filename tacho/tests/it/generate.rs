@@ -59,12 +59,17 @@ fn the_requested_files_are_written() {
     let (succeeded, log) =
         generate("prometheus --target 10.0.0.1:9464 --interval 2s", &out.join("prometheus"));
     assert!(succeeded, "{log}");
-    let (succeeded, log) =
-        generate("prometheus --honor-labels --target fleet:9465", &out.join("of-a-fleet"));
+    let (succeeded, log) = generate(
+        "prometheus --honor-labels --target fleet:9465 --alertmanager a:9093",
+        &out.join("of-a-fleet"),
+    );
     assert!(succeeded, "{log}");
     let fleet_config =
         fs::read_to_string(out.join("of-a-fleet/prometheus.yml")).expect("the file is written");
     assert!(fleet_config.contains("  honor_labels: true\n"), "{fleet_config}");
+    let alerting =
+        "\nalerting:\n  alertmanagers:\n  - static_configs:\n    - targets: ['a:9093']\n";
+    assert!(fleet_config.contains(alerting), "{fleet_config}");
     let config =
         fs::read_to_string(out.join("prometheus/prometheus.yml")).expect("the file is written");
     assert!(
@@ -79,6 +84,7 @@ fn the_requested_files_are_written() {
     for (line, reason) in [
         ("grafana --bundle raf-t", "unknown bundle \"raf-t\"; the bundles are raft, "),
         ("prometheus --target http://host", "must have the form host:port"),
+        ("prometheus --alertmanager host", "alertmanager \"host\" must have the form host:port"),
         ("rules --expected-latency 0s", "0s is out of range"),
         ("grafana --expected-latency 1h", "between 1us and 1m"),
         ("prometheus --expected-latency -5ms", "expected a duration"),

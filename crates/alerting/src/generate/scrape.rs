@@ -21,6 +21,7 @@ pub struct Scrape {
     interval: Duration,
     honor_labels: bool,
     rule_files: Vec<String>,
+    alertmanagers: Vec<String>,
 }
 
 /// The error returned when a scrape configuration is invalid.
@@ -49,6 +50,7 @@ impl Scrape {
             interval: Duration::from_secs(5),
             honor_labels: false,
             rule_files: Vec::new(),
+            alertmanagers: Vec::new(),
         }
     }
 
@@ -70,6 +72,13 @@ impl Scrape {
         self
     }
 
+    /// Adds an Alertmanager that gets the alerts, as `host:port`.
+    #[doc(hidden)]
+    pub fn alertmanager(mut self, address: impl Into<String>) -> Self {
+        self.alertmanagers.push(address.into());
+        self
+    }
+
     /// Returns the configuration as YAML, for `prometheus --config.file`.
     ///
     /// # Errors
@@ -83,8 +92,7 @@ impl Scrape {
             _ => duration::format(self.interval),
         };
         let interval = interval.map_err(|reason| ScrapeError(format!("interval: {reason}")))?;
-        let targets = self.targets.iter().map(|target| quote_target(target));
-        let targets = targets.collect::<Result<Vec<_>, _>>()?.join(", ");
+        let targets = quote_addresses("target", &self.targets)?;
         let mut yaml =
             format!("global:\n  scrape_interval: {interval}\n  evaluation_interval: {interval}\n");
         if !self.rule_files.is_empty() {
@@ -92,6 +100,12 @@ impl Scrape {
             for path in &self.rule_files {
                 yaml += &format!("- {}\n", quoted("rule file", path)?);
             }
+        }
+        if !self.alertmanagers.is_empty() {
+            yaml += &format!(
+                "alerting:\n  alertmanagers:\n  - static_configs:\n    - targets: [{}]\n",
+                quote_addresses("alertmanager", &self.alertmanagers)?
+            );
         }
 
         let honor = if self.honor_labels { "  honor_labels: true\n" } else { "" };
@@ -103,17 +117,22 @@ impl Scrape {
     }
 }
 
-/// Checks that `target` has the form `host:port`, and formats it as a YAML string.
-fn quote_target(target: &str) -> Result<String, ScrapeError> {
-    let is_valid = target.rsplit_once(':').is_some_and(|(host, port)| {
-        !host.is_empty() && !host.contains(['/', ' ', '@']) && port.parse::<u16>().is_ok()
-    });
-    if !is_valid {
-        return Err(ScrapeError(format!(
-            "target {target:?} must have the form host:port, such as 127.0.0.1:9464"
-        )));
+/// Checks that the `addresses` have the form `host:port`, and lists them as YAML strings. `field` names them
+/// in errors.
+fn quote_addresses(field: &str, addresses: &[String]) -> Result<String, ScrapeError> {
+    let mut texts = Vec::new();
+    for address in addresses {
+        let is_valid = address.rsplit_once(':').is_some_and(|(host, port)| {
+            !host.is_empty() && !host.contains(['/', ' ', '@']) && port.parse::<u16>().is_ok()
+        });
+        if !is_valid {
+            return Err(ScrapeError(format!(
+                "{field} {address:?} must have the form host:port, such as 127.0.0.1:9464"
+            )));
+        }
+        texts.push(quoted(field, address)?);
     }
-    quoted("target", target)
+    Ok(texts.join(", "))
 }
 
 /// Formats `text` as a single-quoted YAML string. `field` names it in errors.

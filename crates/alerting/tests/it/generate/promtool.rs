@@ -32,6 +32,7 @@ fn promtool_accepts_the_generated_files() {
     let directory = write_rule_files("check");
     let mut scrape = Scrape::new(["127.0.0.1:9464", "[::1]:9464", "node-1.example:80"])
         .job("it's a job")
+        .alertmanager("alertmanager.example:9093")
         .honor_labels(true);
     let mut names = Vec::new();
     for file in generate::rules(&tachometer::catalogue::declarations()).unwrap() {
