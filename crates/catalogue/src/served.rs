@@ -5,7 +5,7 @@
 //! operation by itself, recording rules take the share of such requests on all nodes. A large share pages, and
 //! a small one that lasts warns.
 
-use crate::labels::{PROCESS_LABELS, REPLICA_LABELS};
+use crate::labels::{ALERT_LABELS, PROCESS_LABELS, REPLICA_LABELS};
 use crate::thresholds::FAILED_SHARE;
 use std::time::Duration;
 use tachometer_engine::declare::{Alert, Series, Severity};
@@ -207,7 +207,7 @@ impl Judges for Series {
              and {lately} and last_over_time({lately}[2m] offset 15s)"
         );
         let is_small = format!(
-            "{minute} > {WARNING_SHARE} unless ignoring (alertname, alertstate, component, severity) \
+            "{minute} > {WARNING_SHARE} unless ignoring ({ALERT_LABELS}) \
              ALERTS{{alertname=\"{}\", alertstate=\"firing\"}}",
             service.page.0
         );

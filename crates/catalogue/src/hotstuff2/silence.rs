@@ -1,6 +1,8 @@
 //! PromQL that finds a halt or an absent validator from counters alone. The block time is unknown, so
 //! each query has several windows, and uses one only if enough should have happened in it.
 
+use crate::labels::ALERT_LABELS;
+
 /// Only a node with the [participation](super::participation) bundle has this, and it has better alerts.
 const JUDGES_VIEWS: &str = "hotstuff_stalled_seconds";
 
@@ -13,7 +15,7 @@ pub(super) fn stalled_commits() -> String {
     let usual = [8, 12, 18, 27, 40, 60]
         .map(|seconds| format!("{} == 0 and {} >= 18", changes(seconds), changes(4 * seconds)));
     format!(
-        "({} or {} == 0 and {blocks} offset 90s or {} == 0 and ignoring (alertname, alertstate, component, severity) \
+        "({} or {} == 0 and {blocks} offset 90s or {} == 0 and ignoring ({ALERT_LABELS}) \
          ALERTS{{alertname=\"HotStuffCommitsStalled\"}}) and {blocks} unless {JUDGES_VIEWS}",
         usual.join(" or "),
         changes(90),

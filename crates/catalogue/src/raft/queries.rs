@@ -6,6 +6,7 @@
 use super::counts::SERVED;
 use crate::continuity::{DIVIDED, several_leaders};
 use crate::hotstuff2::limits::{EXECUTION_SHARE, WRITE_SHARE, within_view};
+use crate::labels::ALERT_LABELS;
 use crate::quantile_query;
 use crate::served::node_labels;
 use crate::thresholds::{AWAITED_SHARE, FAILED_SHARE, Latencies, PEER_RATIO, WAITED_SHARE};
@@ -97,7 +98,7 @@ pub(super) fn spare_nodes() -> String {
 pub(super) fn logs_lost() -> String {
     let nodes = node_labels();
     format!(
-        "raft:node_without_log:info and ignoring (alertname, alertstate, component, severity, {nodes}) \
+        "raft:node_without_log:info and ignoring ({ALERT_LABELS}, {nodes}) \
          (count without ({nodes}) (max_over_time(raft_member[10m]) == 1) > 1 unless raft:spare_nodes:count \
          or max without ({nodes}) (max_over_time(raft_cluster_size[10m]) and max_over_time(raft_member[10m]) == 1) == 1 \
          or last_over_time(ALERTS{{alertname=\"RaftLogsLost\"}}[10m]))"
