@@ -548,14 +548,8 @@ impl Evidence {
             self.by_labels.entry(of_group.collect()).or_insert(self.replicas.len());
             let (id, cluster) = (id_of(labels).to_owned(), self.roster.cluster_of(labels));
             let group_key = values(labels, group_labels);
-            self.replicas.push(Replica {
-                id,
-                instance,
-                cluster,
-                group,
-                group_key,
-                ..Replica::default()
-            });
+            let replica = Replica { id, instance, cluster, group, group_key, ..Replica::default() };
+            self.replicas.push(replica);
         }
     }
 

@@ -76,14 +76,7 @@ impl Node {
     }
 
     pub fn finding(self, fault: NodeFault) -> Finding {
-        Finding {
-            node: Some(self.clone()),
-            cluster: self.cluster.clone(),
-            cause: fault.cause(),
-            strength: fault.strength(),
-            extent: None,
-            statement: Statement::Node(self, fault),
-        }
+        self.finding_with(fault.cause(), fault.strength(), Statement::Node(self.clone(), fault))
     }
 
     /// `predicate` is the rest of a sentence that begins with the validator's name.
@@ -93,15 +86,12 @@ impl Node {
         strength: Strength,
         predicate: &str,
     ) -> Finding {
-        let statement = Statement::Chain(self.sentence("Validator", &predicate));
-        Finding {
-            cluster: self.cluster.clone(),
-            node: Some(self),
-            cause,
-            strength,
-            extent: None,
-            statement,
-        }
+        self.finding_with(cause, strength, Statement::Chain(self.sentence("Validator", &predicate)))
+    }
+
+    fn finding_with(&self, cause: FaultCause, strength: Strength, statement: Statement) -> Finding {
+        let (node, cluster) = (Some(self.clone()), self.cluster.clone());
+        Finding { node, cluster, cause, strength, extent: None, statement }
     }
 
     fn sentence(&self, noun: &str, predicate: &dyn Display) -> String {
@@ -122,15 +112,8 @@ pub(crate) enum Subject {
 impl Finding {
     /// Returns a finding that blames no single node of the cluster of `replica`.
     fn without_node(replica: &Replica, cause: FaultCause, statement: Statement) -> Finding {
-        let strength = Strength::Slow;
-        Finding {
-            node: None,
-            cluster: replica.cluster.clone(),
-            cause,
-            strength,
-            extent: None,
-            statement,
-        }
+        let (cluster, strength) = (replica.cluster.clone(), Strength::Slow);
+        Finding { node: None, cluster, cause, strength, extent: None, statement }
     }
 
     pub fn of_group(replica: &Replica, fault: GroupFault) -> Finding {

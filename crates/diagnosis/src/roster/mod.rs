@@ -171,12 +171,8 @@ pub(crate) struct Relays(HashSet<String>);
 impl Relays {
     /// Reads the result of [`RELAYS`].
     pub fn new(samples: &Samples) -> Relays {
-        Relays(
-            samples
-                .iter()
-                .map(|(labels, _)| labels.get("instance").unwrap_or_default().to_owned())
-                .collect(),
-        )
+        let names = samples.iter().map(|(labels, _)| labels.get("instance").unwrap_or_default());
+        Relays(names.map(str::to_owned).collect())
     }
 
     /// Returns the name of the process that a series or an alert comes from, if it has one.
