@@ -7,6 +7,7 @@ use crate::checks::node::of_process;
 use crate::checks::shared_series::{self, Case};
 use crate::checks::symptom::Symptom;
 use crate::evidence::{Evidence, Replica};
+use crate::finding::cause::UNKNOWN;
 use crate::finding::facts::facts;
 use crate::finding::fault::{Strength, duration, percent};
 use crate::finding::{Finding, merge};
@@ -101,16 +102,17 @@ pub fn survey(
     doubts.extend(discontinuities(&roster.roles, run)?);
     doubts.extend(unchecked::missing(1, run)?);
     doubts.extend(unchecked::missing_requests(roster, evidence.limits.request, run)?);
-    let mut unserved = HashMap::new();
+    let (mut unserved, mut canaries) = (HashMap::new(), Vec::new());
     for (labels, share) in served::unserved(evidence, run)? {
-        // A sum over groups has no replica, and a canary can fail for a reason outside its group.
-        if let Some(replica) = evidence.replica_of(&labels)
-            && labels.get("canary").is_none()
-        {
+        let share = percent(share);
+        let text = format!("Of the requests of {labels}, {share} fail, are late or hang.");
+        // A canary can fail for a reason outside its group, and a sum over groups has no replica.
+        if labels.get("canary").is_some() {
+            canaries.push((roster.cluster_of(&labels), text));
+        } else if let Some(replica) = evidence.replica_of(&labels) {
             unserved.insert(replica.group, replica);
         } else {
-            let share = percent(share);
-            doubts.insert(format!("Of the requests of {labels}, {share} fail, are late or hang."));
+            doubts.insert(text);
         }
     }
     for group in (0..evidence.groups.len()).filter(|group| !evidence.is_removed(*group)) {
@@ -170,14 +172,18 @@ pub fn survey(
     let mut seen = HashSet::new();
     rows.retain(|(finding, _)| seen.insert(finding.subject()));
     sort::sort_by_key(&mut rows, |(finding, _)| Reverse(finding.strength));
+    let mut faults = Vec::from_iter(rows.iter().map(|(it, group)| fault(evidence, it, *group)));
+    for (cluster, text) in canaries {
+        // Another fault of its cluster may be the reason, and one incident is one fault.
+        if rows.iter().any(|(finding, _)| finding.cluster == cluster) {
+            doubts.insert(text);
+        } else {
+            let (cause, cluster) = (UNKNOWN.name, named_cluster(evidence, &cluster));
+            faults.push(Fault { node: None, cause, text, cluster, evidence: Vec::new() });
+        }
+    }
     let (replicas, groups) = evidence.count_replicas_and_groups();
-    Ok(Survey {
-        replicas,
-        groups,
-        faults: rows.into_iter().map(|(finding, group)| fault(evidence, finding, group)).collect(),
-        doubts: doubts.into_iter().collect(),
-        unchecked,
-    })
+    Ok(Survey { replicas, groups, faults, doubts: doubts.into_iter().collect(), unchecked })
 }
 
 /// Returns the current faults of a group's members, and the explanations of what its clients suffer.
@@ -231,18 +237,17 @@ fn old_samples<'a>(
         .then(|| format!("The newest samples of a node are {} old.", duration(age)))
 }
 
+fn named_cluster(evidence: &Evidence, values: &[String]) -> Vec<(String, String)> {
+    let labels = evidence.roster.cluster_labels.iter().cloned().zip(values.iter().cloned());
+    labels.filter(|(_, value)| !value.is_empty()).collect()
+}
+
 fn fault(evidence: &Evidence, finding: &Finding, group: Option<usize>) -> Fault {
-    let cluster = evidence
-        .roster
-        .cluster_labels
-        .iter()
-        .zip(&finding.cluster)
-        .filter(|(_, value)| !value.is_empty());
     Fault {
         node: finding.node.as_ref().map(|node| (node.id.clone(), node.instance.clone())),
         cause: finding.cause.name,
         text: finding.text(),
-        cluster: cluster.map(|(name, value)| ((*name).to_owned(), value.clone())).collect(),
+        cluster: named_cluster(evidence, &finding.cluster),
         evidence: facts(evidence, finding, group),
     }
 }

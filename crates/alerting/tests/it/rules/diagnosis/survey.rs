@@ -3,6 +3,7 @@
 use super::{Fleet, MS};
 use std::time::Duration;
 use tachometer::Unregister as _;
+use tachometer::catalogue::canary::CanaryMetrics;
 use tachometer::catalogue::raft::{NodeState, WriteStage};
 use tachometer::query::{STALE, Settings};
 use tachometer::rules::{RuleFile, RuleSettings, Rules};
@@ -35,6 +36,26 @@ fn a_past_fault_is_found_by_the_limits_of_the_expected_latency() {
     assert!(faulty.faults[0].evidence.iter().any(|line| line.contains("median append 2")));
     assert_eq!(faults(&survey_at(&fleet, during, Some(Duration::from_secs(1)))), [""; 0]);
     assert_eq!(faults(&survey_at(&fleet, before, Some(Duration::from_millis(1)))), ["2 disk"]);
+}
+
+#[test]
+fn a_failing_canary_is_a_fault_unless_its_cluster_has_another() {
+    for (cluster, result, append_ms, expected) in [
+        (None, "ok", 1, &[][..]),
+        (None, "error", 1, &["- unknown"]),
+        (None, "hanging", 1, &["- unknown"]),
+        (None, "error", 400, &["1 disk"]),
+        (Some(("cluster", "other")), "error", 400, &["1 disk", "- unknown"]),
+    ] {
+        let fleet = Fleet::new(3);
+        let canary = CanaryMetrics::register(&fleet.registry.scope(cluster).unwrap()).unwrap();
+        fleet.run(20, [true; 2], |nodes| {
+            canary.requests.at(["write", result]).add(2);
+            nodes[0].raft.log_append_duration.record(append_ms * MS);
+        });
+        let found = survey_at(&fleet, fleet.unix_seconds(), None);
+        assert_eq!(faults(&found), expected, "{found:?}");
+    }
 }
 
 #[test]
