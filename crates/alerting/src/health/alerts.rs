@@ -8,7 +8,7 @@ use super::rollup::RuleSummary;
 use super::{METRICS, OTHER};
 use crate::causes::{RowAlert, rows};
 use crate::clusters::Clusters;
-use crate::rules::{Alert, AlertState, Group, Rule, Rules};
+use crate::rules::{Alert, AlertState, Group, GroupState, Rule, Rules};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
@@ -22,6 +22,9 @@ use tachometer_support::sorted_map::SortedMap;
 /// The time at which each failing rule began to fail, in Unix milliseconds. The key is the rule's
 /// file name, its group name, and its index in the group.
 pub(super) type FailingSince = HashMap<(String, String, usize), i64>;
+
+/// A service without a request in this time is not known to serve its clients.
+const RECENT_REQUEST_MS: u64 = 60_000;
 
 /// An alert, a diagnosis or a failing rule, which becomes an [`Issue`] if it fits in the report.
 #[derive(Clone, Copy)]
@@ -117,6 +120,7 @@ pub(super) fn summarize(
 
     for group_state in &rules.groups {
         let group = &*group_state.group;
+        let services = services_with_requests(group_state, now_ms);
         for (index, (rule, rule_state)) in group.rules().iter().zip(&group_state.rules).enumerate()
         {
             let status = &rule_state.status;
@@ -127,7 +131,8 @@ pub(super) fn summarize(
                 let (component, _) =
                     components.get_or_insert(Some(name).filter(|name| !name.is_empty()));
                 if rule.is_alert() {
-                    let lacks_data = rule_state.has_no_data
+                    let is_measured = || services.iter().any(|name| rule.formatted.contains(name));
+                    let lacks_data = (rule_state.has_no_data && !is_measured())
                         || rule_state.beyond_retention.is_some()
                         || status.last_error.is_some();
                     *component.has_no_data.get_or_insert(true) &= lacks_data;
@@ -207,6 +212,20 @@ pub(super) fn summarize(
         summary.components.push(candidates.into_report(name));
     }
     summary
+}
+
+/// Returns how the recorded series of each [service](tachometer_catalogue::served) in a group begin, if it has
+/// lately counted a request. Its alerts read only those series that exist while requests suffer.
+fn services_with_requests(state: &GroupState, now_ms: i64) -> Vec<&str> {
+    let mut services = Vec::new();
+    for (rule, state) in state.group.rules().iter().zip(&state.rules) {
+        let is_recent = state.positive_ms.is_some_and(|ms| now_ms.abs_diff(ms) < RECENT_REQUEST_MS);
+        if is_recent && state.status.series > 0 && state.status.last_error.is_none() {
+            let service = rule.name().strip_suffix(":increase15s");
+            services.extend(service.filter(|name| name.ends_with("requests")));
+        }
+    }
+    services
 }
 
 /// Returns the component of an alert. A peer's late or missing responses are the network's fault

@@ -394,6 +394,10 @@ impl Rules {
                 let Ok(RuleOutput { samples, changes, omitted, .. }) = result else { continue };
                 state.omitted_alerts = omitted;
                 state.status.series = samples.len();
+                let is_positive = |(_, value): &(_, Sample)| value.as_float() > Some(0.0);
+                if group.is_from_bundle && !rule.is_alert && samples.iter().any(is_positive) {
+                    state.positive_ms = Some(now_ms);
+                }
                 for (from, alert) in changes {
                     let (group, rule) = (group.name.clone(), rule.name.clone());
                     evaluation.push_transition(now_ms, group, rule, from, alert, silences);

@@ -2,6 +2,7 @@
 
 use super::{Fleet, MS, Node};
 use tachometer::catalogue::canary::CanaryMetrics;
+use tachometer::health::HealthState;
 use tachometer::rules::AlertState;
 
 /// Runs `fleet` while a canary with these `labels` fails. Returns the node and the cause on its page.
@@ -53,4 +54,16 @@ fn a_follower_that_sees_only_itself_does_not_take_the_blame() {
     fleet.nodes[0].raft.isr_size.set(0.0);
     fleet.nodes[0].raft.current_leader.set(2.0);
     assert_eq!(blame(&fleet, &[], [true; 2], slow_disk), "- -");
+}
+
+#[test]
+fn the_clients_are_healthy_only_while_requests_are_counted() {
+    let fleet = Fleet::new(3);
+    let canary = CanaryMetrics::register(&fleet.registry).unwrap();
+    for (seconds, requests, is_known) in [(20, 0, false), (20, 2, true), (80, 0, false)] {
+        fleet.run(seconds, [true; 2], |_| canary.requests.at(["write", "ok"]).add(requests));
+        let report = fleet.health.report();
+        let clients = report.component("clients").unwrap();
+        assert_eq!((clients.state, !clients.no_data), (HealthState::Healthy, is_known));
+    }
 }
