@@ -4,23 +4,42 @@
 use super::chain::ChainFindings;
 use super::group::GroupFindings;
 use super::node;
-use crate::evidence::{Evidence, Replica};
+use crate::evidence::{Evidence, Process, Replica};
 use crate::finding::Finding;
+use crate::finding::cause::UNKNOWN;
 use crate::finding::fault::{Strength, Unexplained};
 use crate::roster::values;
 use tachometer_catalogue::thresholds::ERROR_SHARE;
 use tachometer_query::Labels;
 
-/// Returns the finding for a canary's alert, if that has exactly the labels that identify a group. Any
-/// other canary may be a client of an unrelated service.
+/// Returns the finding for a canary's alert, if that has exactly the labels that identify a group. Any other
+/// canary may be a client of an unrelated service. If groups share their series, it need not name one.
 pub(crate) fn explain(evidence: &Evidence, alert: &Labels) -> Option<Finding> {
-    let key: Vec<String> = values(alert, &evidence.roster.group_labels);
-    let Some(replica) = evidence.replicas.iter().find(|replica| replica.group_key == key) else {
-        let mut processes = evidence.processes.values();
-        let lost =
-            processes.find(|process| process.is_absent() && process.groups.contains(&key))?;
-        return node::of_process(evidence, lost, None);
+    let names = &evidence.roster.group_labels;
+    let key: Vec<String> = values(alert, names);
+    let may_serve = |replica: &&Replica| {
+        // A remainder stands for any group.
+        let is_any =
+            replica.counts.is_some() || replica.promoted.is_some() && alert.get("group").is_none();
+        let is_open = |name: &str| is_any && ["group", "remainder"].contains(&name);
+        (0..key.len()).all(|at| key[at] == replica.group_key[at] || is_open(&names[at]))
     };
+    let groups = evidence.groups.iter().map(|members| &evidence.replicas[members[0]]);
+    let (shared, own): (Vec<_>, Vec<_>) =
+        groups.filter(may_serve).partition(|replica| replica.counts.is_some());
+    if shared.is_empty() && own.is_empty() {
+        let cluster = evidence.roster.cluster_of(alert);
+        let had_group =
+            |it: &Process| it.groups.contains(&key) || it.had_remainder && it.cluster == cluster;
+        let lost = evidence.processes.values().find(|it| it.is_absent() && had_group(it))?;
+        return node::of_process(evidence, lost, None);
+    }
+    let findings = own.into_iter().filter_map(|replica| by_group(evidence, replica));
+    let strongest = findings.max_by_key(|it| (it.cause != UNKNOWN, it.strength));
+    strongest.or_else(|| Some(Finding::lingering(shared.first()?, Unexplained::PastRequests)))
+}
+
+fn by_group(evidence: &Evidence, replica: &Replica) -> Option<Finding> {
     if replica.chain.is_some() {
         return ChainFindings::new(evidence, replica.group)?.halt;
     }

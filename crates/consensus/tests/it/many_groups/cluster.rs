@@ -10,6 +10,7 @@ use raft::storage::MemStorage;
 use raft::{Config, RawNode, StateRole};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
+use tachometer::catalogue::canary::CanaryMetrics;
 use tachometer::catalogue::raft::rows::group_directory;
 use tachometer::facade::raft::{Probe, ProbedNode};
 use tachometer::rules::RuleManager;
@@ -111,6 +112,22 @@ impl Cluster {
         let probe = Probe::register(&target.group(&name(group))).unwrap().always_ticks();
         let node = probe.follow(RawNode::new(&config, storage, &logger).unwrap());
         self.replicas.insert((group, id), Replica { node, probe });
+    }
+
+    pub fn canary(&self, labels: &[(&str, &str)]) -> CanaryMetrics {
+        CanaryMetrics::register(&self.registry.scope(labels.iter().copied()).unwrap()).unwrap()
+    }
+
+    /// Returns the cause of each canary's page, by the canary's name.
+    pub fn causes_of_canaries(&self) -> BTreeMap<String, Option<String>> {
+        self.rules.read(|rules| {
+            let pages = rules.alerts().filter(|(_, name, _)| *name == "CanaryUnserved");
+            let causes = pages.map(|(.., page)| {
+                let cause = page.annotations.get("diagnosis_cause").map(str::to_owned);
+                (page.labels.get("canary").unwrap().to_owned(), cause)
+            });
+            causes.collect()
+        })
     }
 
     pub fn pin(&self, groups: impl IntoIterator<Item = u64>) {

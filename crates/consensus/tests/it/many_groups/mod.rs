@@ -3,6 +3,7 @@
 //! `GROUPS_SEEDS=0..34` runs each fault with and without stale leaders. `TACHOMETER_STRESS_SECONDS` extends the
 //! time limit.
 
+mod canary;
 mod cluster;
 mod counts;
 mod fault;

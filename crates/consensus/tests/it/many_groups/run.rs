@@ -160,7 +160,7 @@ impl Target {
 
 pub fn start_rules(engine: &Engine, history: &History) -> RuleManager {
     let mut bundles = catalogue::declarations();
-    bundles.retain(|bundle| bundle.prefix() == "raft_");
+    bundles.retain(|bundle| ["raft_", "canary_"].contains(&bundle.prefix()));
     let rules = RuleManager::builder()
         .file(RuleFile::of_bundles("raft.yml", &bundles).unwrap())
         .file(roster_rules(Scraper::Prometheus, Duration::ZERO));
