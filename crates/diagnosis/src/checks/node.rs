@@ -123,27 +123,42 @@ fn cannot_be_scraped(evidence: &Evidence, process: &Process, id: &str) -> Option
     };
     if reason.is_some() {
         reason
-    } else if evidence.replicas.iter().any(|it| is_in_touch(evidence, it, process, id)) {
+    } else if is_in_touch(evidence, process, id) {
         Some(NodeFault::UnscrapedButHeard { age })
     } else {
         Some(NodeFault::Unscraped { failure, age })
     }
 }
 
-/// Whether `observer` still hears the node `id` of `process`, so that only its scrapes fail.
-fn is_in_touch(evidence: &Evidence, observer: &Replica, process: &Process, id: &str) -> bool {
-    // A new leader counts the silence from its election, so only a round trip proves a response.
-    let responds =
-        |it: &Follower| !it.is_silent() && (it.round_trip > 0.0 || !observer.has_new_leader);
-    let hears_follower = observer.followers.get(id).is_some_and(responds)
-        || observer.counts.as_ref().is_some_and(|counts| counts.hears(id));
-    // A leader names itself, and a learner keeps naming a dead leader.
-    let hears_leader = observer.follows(id) && observer.id != id && !observer.is_learner;
-    // The series of an observer outlast its own first failed scrapes.
-    let is_heard = (hears_follower || hears_leader) && !evidence.is_unscraped(observer);
+/// Whether its peers still hear the node `id` of `process`, so that only its scrapes fail.
+fn is_in_touch(evidence: &Evidence, process: &Process, id: &str) -> bool {
     // A replica of another cluster may have a visible peer with the same ID.
     let is_namesake = |peer: &Replica| peer.id == id && !evidence.is_unscraped(peer);
-    is_heard && process.may_know(observer) && !evidence.members(observer.group).any(is_namesake)
+    // The series of an observer outlast its own first failed scrapes.
+    let any_peer = |sees: &dyn Fn(&Replica) -> bool| {
+        let mut all = evidence.replicas.iter().filter(|it| sees(it) && !evidence.is_unscraped(it));
+        all.any(|it| process.may_know(it) && !evidence.members(it.group).any(is_namesake))
+    };
+    let hears = |observer: &Replica| {
+        // A new leader counts the silence from its election, so only a round trip proves a response.
+        let responds =
+            |it: &Follower| !it.is_silent() && (it.round_trip > 0.0 || !observer.has_new_leader);
+        observer.followers.get(id).is_some_and(responds)
+            || observer.counts.as_ref().is_some_and(|counts| counts.hears(id))
+    };
+    // A leader names itself, and a learner keeps naming a dead leader.
+    let follows = |it: &Replica| it.follows(id) && it.id != id && !it.is_learner;
+    // So does a voter until its election timeout. The leaders of other groups notice sooner.
+    let misses = |it: &Replica| {
+        it.followers.get(id).is_some_and(Follower::is_silent)
+            && !evidence.members(it.group).any(follows)
+    };
+    // Among many groups, some leader is always too new to miss it.
+    let mostly_misses = |it: &Replica| {
+        let counts = it.counts.as_ref().and_then(|it| it.served.get(id).zip(it.awaiting.get(id)));
+        counts.is_some_and(|(served, awaiting)| (1.0..2.0 * awaiting).contains(served))
+    };
+    (any_peer(&hears) || any_peer(&follows) && !any_peer(&misses)) && !any_peer(&mostly_misses)
 }
 
 fn has_stopped(evidence: &Evidence, replica: &Replica) -> Option<NodeFault> {

@@ -23,6 +23,10 @@ fn lose_one_node_and_then_another(first: u64, second: u64) {
         cluster.kill(first);
         while (0..GROUPS).any(|group| cluster.leader(group).is_none()) {
             cluster.wait(1);
+            // Its followers name it until their election timeouts, which proves nothing.
+            let report = &cluster.report;
+            let is_heard = report.sentences.values().flatten().any(|it| it.contains("not missed"));
+            assert!(!(is_heard && report.firing.contains_key("RaftFollowerSilent")), "{report:?}");
         }
         cluster.wait(10);
         cluster.assert_quiet(Some(first));
