@@ -22,6 +22,7 @@ pub(super) struct ReplicaState {
     /// Whether the row can end. That of a dropped probe stays to show a failure, or a member that is missing.
     pub is_gone: bool,
     pub node: Option<NodeNumber>,
+    pub last_leader: Option<NodeNumber>,
     pub former_leader: Option<NodeNumber>,
     pub is_last_leader: bool,
     pub needs_leader: bool,
@@ -58,8 +59,13 @@ impl ReplicaState {
         conditions.set(Serving, service.is_serving);
         conditions.set(Idle, summary.is_idle);
         conditions.set(Stopped, !summary.is_running);
+        // An outgoing voter of a joint change is no member, but it campaigns if it misses the end of the change.
+        // Its leader then counts it as served. If this node did not expect that, the surplus would hide a lost group.
+        let stranded_since =
+            summary.campaigning_since.filter(|_| summary.is_running && !summary.is_member);
         // A member that has failed still needs service, unlike one that was stopped.
-        let takes_part = summary.is_member && (summary.is_running || has_failed);
+        let takes_part =
+            summary.is_member && (summary.is_running || has_failed) || stranded_since.is_some();
         // An idle group looks for a leader only once it has work.
         let is_idle_without_leader = summary.is_idle && !summary.has_leader;
         ReplicaState {
@@ -70,6 +76,7 @@ impl ReplicaState {
                 && !reads.are_waiting,
             is_gone: summary.is_abandoned && !has_failed && !summary.is_member,
             node: summary.node.as_ref().map(|name| nodes.number(name)),
+            last_leader: summary.last_leader.as_ref().map(|name| nodes.number(name)),
             former_leader: summary.former_leader.as_ref().map(|name| nodes.number(name)),
             is_last_leader: summary.last_leader == summary.node,
             needs_leader: takes_part && !is_idle_without_leader,
@@ -80,7 +87,10 @@ impl ReplicaState {
             hanging: (requests.overdue + reads.overdue) as u32,
             committed: summary.committed,
             refusing_since: None,
-            quorum_lost_at: service.quorum_absent.map(|absence| now.before(absence)),
+            quorum_lost_at: service
+                .quorum_absent
+                .map(|absence| now.before(absence))
+                .or(stranded_since),
         }
     }
 }

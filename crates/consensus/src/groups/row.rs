@@ -72,6 +72,8 @@ pub(super) struct Row {
     peers: Vec<PeerRow>,
     /// The other members. A follower of openraft has a link only to its leader.
     unlinked: Vec<NodeNumber>,
+    /// Empty unless the replica leads.
+    former_members: Vec<FormerMemberRow>,
     outcomes: Option<Box<RecentOutcomes>>,
     /// The number of recent changes of the leader, and the time of the last.
     changes: (u32, Instant),
@@ -90,6 +92,14 @@ struct PeerRow {
     behind_since: Instant,
 }
 
+/// A node whose replica may not know that it was removed. That node then expects the group to be served, and finds
+/// no quorum. So the leader counts it like a member that does not respond.
+struct FormerMemberRow {
+    node: NodeNumber,
+    has_campaigned: bool,
+    expires_at: Instant,
+}
+
 impl Row {
     pub fn new(group: &Arc<Group>, hash: u64) -> Row {
         Row {
@@ -102,6 +112,7 @@ impl Row {
             state: ReplicaState::default(),
             peers: Vec::new(),
             unlinked: Vec::new(),
+            former_members: Vec::new(),
             outcomes: None,
             unserved_since: Instant::NEVER,
             changes: (0, Instant::ZERO),
@@ -160,6 +171,9 @@ impl Row {
             if !has_load && outcomes.has_faded() {
                 self.outcomes = None;
             }
+        }
+        if !self.former_members.is_empty() {
+            self.former_members.retain(|former| former.expires_at > scan.now);
         }
         self.conditions = self.classify(silence, hears_quorum, scan);
         if self.conditions.lacks_service() {
@@ -292,6 +306,20 @@ impl Row {
             }
         }
 
+        self.former_members.clear();
+        for former in &summary.former_members {
+            let has_returned =
+                members.iter().any(|it| it.name == former.name && it.membership().is_listed());
+            let is_current = former.expires_at > scan.now && !has_returned;
+            if is_current && self.state.conditions.has(Condition::Leading) {
+                self.former_members.push(FormerMemberRow {
+                    node: nodes.number(&former.name),
+                    has_campaigned: former.has_campaigned,
+                    expires_at: former.expires_at,
+                });
+            }
+        }
+
         let changes = summary.leader_changes.wrapping_sub(before.leader_changes);
         if changes > 0 {
             self.changes = (self.recent_changes(scan.now).saturating_add(changes), scan.now);
@@ -350,6 +378,9 @@ impl Row {
                 }
             }
         }
+        if let Some(leader) = state.last_leader.filter(|_| lacks_quorum && !state.is_last_leader) {
+            report(NoQuorum, Subject::LedBy(leader), 0.0);
+        }
         if state.hanging > 0 {
             let share =
                 RecentOutcomes::hanging_share(self.outcomes.as_deref(), state.hanging as f32);
@@ -369,6 +400,9 @@ impl Row {
             } else if scan.now - peer.behind_since > scan.lag {
                 report(FollowerBehind, Subject::Follower(peer.node, None), 0.0);
             }
+        }
+        for former in self.former_members.iter().filter(|former| former.has_campaigned) {
+            report(FollowerSilent, Subject::FormerMember(former.node), 0.0);
         }
         if self.changes.0 >= FLAPPING_CHANGES && self.recent_changes(scan.now) > 0 {
             report(Flapping, Subject::Replica, self.changes.0 as f32);
@@ -409,6 +443,12 @@ impl Row {
             counts.served += served;
             counts.awaiting += u32::from(peer.is_silent);
         }
+        for former in &self.former_members {
+            let counts = totals.node(former.node);
+            counts.listed += 1;
+            counts.served += served;
+            counts.awaiting += u32::from(former.has_campaigned);
+        }
         for node in &self.unlinked {
             totals.node(*node).listed += 1;
         }
@@ -416,8 +456,12 @@ impl Row {
 
     /// Keeps each number that the row has through a sweep of the `nodes`.
     pub fn keep_nodes(&self, nodes: &mut Nodes) {
-        for node in [self.state.node, self.state.former_leader].into_iter().flatten() {
+        let state = &self.state;
+        for node in [state.node, state.last_leader, state.former_leader].into_iter().flatten() {
             nodes.keep(node);
+        }
+        for former in &self.former_members {
+            nodes.keep(former.node);
         }
         for peer in &self.peers {
             nodes.keep(peer.node);

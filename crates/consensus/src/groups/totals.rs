@@ -2,10 +2,9 @@
 
 use super::group::Group;
 use super::nodes::NodeNumber;
-use super::trouble::{Class, Conditions};
+use super::trouble::{Class, Conditions, MAX_WITH_SPARE_EXAMPLES};
 use std::cmp::Reverse;
 use std::sync::Arc;
-use tachometer_catalogue::raft::rows::EXAMPLES;
 
 /// The numbers of groups that concern one node.
 #[derive(Clone, Copy, Default)]
@@ -88,10 +87,11 @@ impl ScanTotals {
     #[inline]
     pub fn offer(&mut self, class: Class, rank: Rank, group: &Arc<Group>) {
         let examples = entry(&mut self.classes, class);
-        if examples.get(EXAMPLES - 1).is_none_or(|(last, _)| rank < *last) {
+        let (_, most) = class.subject.examples();
+        if examples.get(most - 1).is_none_or(|(last, _)| rank < *last) {
             let position = examples.partition_point(|(other, _)| *other <= rank);
             examples.insert(position, (rank, group.clone()));
-            examples.truncate(EXAMPLES);
+            examples.truncate(most);
         }
     }
 
@@ -123,15 +123,21 @@ impl ScanTotals {
         }
     }
 
-    /// Returns all examples, the most urgent first. Each class has its first before any has its second.
+    /// Returns all examples, the most urgent first. Each class has its first before any has its second, and
+    /// the spare ones come last.
     pub fn examples(&mut self) -> Vec<(Class, Arc<Group>)> {
         self.classes.sort_by_key(|(class, _)| *class);
         let mut all = Vec::new();
-        for nth in 0..EXAMPLES {
+        let mut spare = Vec::new();
+        for nth in 0..MAX_WITH_SPARE_EXAMPLES {
             for (class, examples) in &self.classes {
-                all.extend(examples.get(nth).map(|(_, group)| (*class, group.clone())));
+                let (least, _) = class.subject.examples();
+                let list = if nth < least { &mut all } else { &mut spare };
+                list.extend(examples.get(nth).map(|(_, group)| (*class, group.clone())));
             }
         }
+        spare.truncate(MAX_WITH_SPARE_EXAMPLES.saturating_sub(all.len()));
+        all.extend(spare);
         all
     }
 }

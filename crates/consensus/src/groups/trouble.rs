@@ -1,7 +1,7 @@
 //! The conditions by which rows are counted, and the classes of trouble that each get their own examples.
 
 use super::nodes::NodeNumber;
-use tachometer_catalogue::raft::rows::{STATES, TROUBLES};
+use tachometer_catalogue::raft::rows::{EXAMPLES, STATES, TROUBLES};
 
 /// The [`TROUBLES`], followed by the [`STATES`], and one without a name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -111,4 +111,25 @@ pub(super) enum Subject {
     Replica,
     /// A follower, and the former leader if it has never answered this one.
     Follower(NodeNumber, Option<NodeNumber>),
+    /// A node that asks for votes, although it is no longer a member.
+    FormerMember(NodeNumber),
+    /// The replica, whose last leader was on this node.
+    LedBy(NodeNumber),
+}
+
+/// There is room for spare examples while all examples are fewer than this.
+pub(super) const MAX_WITH_SPARE_EXAMPLES: usize = 32;
+
+impl Subject {
+    /// Returns the number of examples that a class always gets, and the number that it gets if there is room.
+    pub fn examples(self) -> (usize, usize) {
+        match self {
+            // A leader does not know which of these replicas still exist, and so which are their node's examples.
+            Subject::FormerMember(_) => (EXAMPLES, MAX_WITH_SPARE_EXAMPLES),
+            // Replicas that were removed can take all of the usual places. But those of a leader's node that has
+            // since died do not keep coming, so they cannot hide a group that was lost with that node.
+            Subject::LedBy(_) => (0, 1),
+            _ => (EXAMPLES, EXAMPLES),
+        }
+    }
 }

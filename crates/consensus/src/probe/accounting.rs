@@ -131,6 +131,15 @@ impl LoopTime {
         self.ticks.count
     }
 
+    /// Returns the time between two ticks, as far as it is known.
+    #[cfg(feature = "raft-base")]
+    pub fn tick_length(&self) -> Span {
+        // The period includes the time for which a loop has been idle.
+        const LONGEST_MS: u64 = 2_000;
+        let Ticks { count, interval, period, .. } = self.ticks;
+        if count > MIN_TICKS { period.min(self.millisecond * LONGEST_MS) } else { interval }
+    }
+
     #[inline]
     pub fn on_tick(&mut self) {
         let (ticks, now) = (&mut self.ticks, self.now);

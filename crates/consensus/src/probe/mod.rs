@@ -6,6 +6,8 @@ mod collector;
 mod dormant;
 mod node;
 
+#[cfg(feature = "raft-base")]
+pub(crate) use node::Leaderless;
 pub use node::{Node, Request, Role};
 
 use crate::replica::clients::{Reads, Writes};

@@ -39,6 +39,18 @@ impl Reading {
     const READ: Reading = Reading(2);
 }
 
+/// What a node does while it has no leader.
+#[cfg(feature = "raft-base")]
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Leaderless {
+    /// Its election is still an ordinary one.
+    Electing,
+    /// Its election has failed, and it keeps asking for votes.
+    Campaigning,
+    /// No leader has been elected, and it is no voter.
+    Waiting,
+}
+
 /// Tells a [`Probe`](super::Probe) what happens in the loop of one node. Created by [`Probe::start`](super::Probe::start).
 ///
 /// Log indexes start at 1, and an index of 0 means that there is no such entry. The node counts as
@@ -497,15 +509,42 @@ impl Node {
         }
     }
 
-    /// Reports whether the node lacks a leader only for an ordinary election. That ends when it has one.
+    /// Reports what the node does until it has a leader.
     ///
-    /// Only one of many groups is excused. With a single group, the whole service is down meanwhile.
+    /// Only one of many groups is excused by an election. With a single group, the whole service is down meanwhile.
     #[cfg(feature = "raft-base")]
-    pub(crate) fn set_electing(&mut self, is_electing: bool) {
+    pub(crate) fn set_leaderless(&mut self, state: Leaderless) {
         let replica = &self.shared.replica;
-        if replica.registration.is_row() {
-            self.with_state(|_| replica.condition.set_electing(is_electing));
+        if !replica.registration.is_row() {
+            return;
         }
+        self.with_state(|_| replica.condition.set_electing(state == Leaderless::Electing));
+        let since = (state == Leaderless::Campaigning).then(now);
+        self.timeline.summarize(|summary| summary.campaigning_since = since);
+        self.timeline.on_changed();
+    }
+
+    /// Reports that the node `id` has been removed, or `has_campaigned` although it is no member. A leader among
+    /// many groups counts its group as served for that node too, for this many `ticks`.
+    #[cfg(feature = "raft-base")]
+    #[cold]
+    pub(crate) fn note_former_member(&mut self, id: u64, has_campaigned: bool, ticks: u64) {
+        use crate::series::summary::FormerMember;
+        if !self.shared.replica.registration.is_row() {
+            return;
+        }
+        let (name, now) = (Arc::<str>::from(id.to_string()), now());
+        let expires_at = now + self.time.tick_length() * ticks;
+        self.timeline.summarize(|summary| {
+            let all = &mut summary.former_members;
+            all.retain(|other| other.name != name && other.expires_at > now);
+            // The one that is forgotten counts as unserved, so it pages.
+            if all.len() == MAX_UNLISTED {
+                all.remove(0);
+            }
+            all.push(FormerMember { name, has_campaigned, expires_at });
+        });
+        self.timeline.on_changed();
     }
 
     /// Runs `change` on the probe's state, unless a newer node has started.

@@ -4,6 +4,7 @@
 //! as long as a majority answers. A node that gets no answer has to wait for one more round before that means
 //! anything, because its peers ignore votes until they have missed the leader too.
 
+use crate::probe::Leaderless;
 use raft::{Raft, StateRole, Storage};
 
 /// The longest round, in election timeouts. By default, `raft` draws each from one to two.
@@ -20,7 +21,7 @@ pub(super) struct Election {
     /// Whether it has ceased to be ordinary, which only a leader undoes.
     has_failed: bool,
     /// What the probe has been told.
-    is_ordinary: bool,
+    reported: Option<Leaderless>,
 }
 
 impl Election {
@@ -29,9 +30,9 @@ impl Election {
         Election { has_failed: true, ..Election::default() }
     }
 
-    /// Called after each tick without a leader. Returns whether the election is ordinary, if that has changed.
+    /// Called after each tick without a leader. Returns the state of the node, if that has changed.
     #[cold]
-    pub fn on_tick<T: Storage>(&mut self, raft: &Raft<T>) -> Option<bool> {
+    pub fn on_tick<T: Storage>(&mut self, raft: &Raft<T>) -> Option<Leaderless> {
         if !self.has_failed {
             let answered = raft.prs().votes().keys().copied().collect();
             // A follower has not asked yet, has voted for another node, or was turned down by a majority.
@@ -42,7 +43,13 @@ impl Election {
             let round = LONGEST_ROUND * raft.election_timeout() as u64;
             self.has_failed = self.unanswered_ticks > round || self.ticks > MAX_ROUNDS * round;
         }
-        let was_ordinary = std::mem::replace(&mut self.is_ordinary, !self.has_failed);
-        (self.is_ordinary != was_ordinary).then_some(self.is_ordinary)
+        let state = if !self.has_failed {
+            Leaderless::Electing
+        } else if raft.promotable() {
+            Leaderless::Campaigning
+        } else {
+            Leaderless::Waiting
+        };
+        (self.reported.replace(state) != Some(state)).then_some(state)
     }
 }

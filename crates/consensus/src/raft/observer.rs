@@ -1,6 +1,6 @@
 //! Translates the `Ready`s, the messages and the state of a `raft` node into calls of the probe.
 
-use super::election::Election;
+use super::election::{Election, LONGEST_ROUND};
 use super::probe::Probe;
 use super::proposals::Proposals;
 use super::reads::IndexReads;
@@ -131,9 +131,9 @@ impl Observer {
             raft.prs().iter().for_each(|(id, progress)| node.matched(*id, progress.matched));
             report_accepting(node, raft);
         } else if raft.leader_id == INVALID_ID
-            && let Some(is_ordinary) = self.election.on_tick(raft)
+            && let Some(state) = self.election.on_tick(raft)
         {
-            node.set_electing(is_ordinary);
+            node.set_leaderless(state);
         }
         node.tick();
     }
@@ -244,6 +244,11 @@ impl Observer {
             node.restore_members(&voters, &members.learners);
         } else {
             node.set_members(&voters, &members.learners);
+        }
+        for peer in self.peers.iter().filter(|peer| raft.prs().get(peer.id).is_none()) {
+            if !is_replayed {
+                node.note_former_member(peer.id, false, ticks_to_remember(raft));
+            }
         }
         self.peers.retain(|peer| raft.prs().get(peer.id).is_some());
         for (&id, _) in raft.prs().iter() {
@@ -380,6 +385,11 @@ fn report_accepting<T: Storage>(node: &mut Node, raft: &Raft<T>) {
     node.set_accepting(raft.lead_transferee.is_none() && raft.prs().get(raft.id).is_some());
 }
 
+/// Returns the ticks within which a replica that has not heard of its removal asks for votes, with time to spare.
+fn ticks_to_remember<T: Storage>(raft: &Raft<T>) -> u64 {
+    (LONGEST_ROUND + 1) * raft.election_timeout() as u64
+}
+
 impl Drop for Observer {
     fn drop(&mut self) {
         // Count all outstanding proposals as errors.
@@ -487,6 +497,9 @@ impl Observer {
                     self.count_vote(from);
                 }
                 return has_more;
+            }
+            (MsgRequestVote | MsgRequestPreVote, None) => {
+                node.note_former_member(from, true, ticks_to_remember(raft));
             }
             (MsgAppend | MsgHeartbeat, peer) => {
                 if term >= raft.term || peer.is_some() {

@@ -1,6 +1,7 @@
 //! What is known about a replica apart from its gauges, which a group among many does not have.
 
 use super::{NO_LEADER, Series, id_as_gauge_value};
+use crate::time::Instant;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_catalogue::raft::NodeState;
@@ -24,7 +25,10 @@ pub(crate) struct Summary {
     pub leader_changes: u32,
     pub votes_received: u64,
     pub is_member: bool,
+    /// Since when it has gone on campaigning after a failed election. This is known only among many groups.
+    pub campaigning_since: Option<Instant>,
     pub voters: usize,
+    pub former_members: Vec<FormerMember>,
     pub is_idle: bool,
     pub refuses_proposals: bool,
 
@@ -37,6 +41,16 @@ pub(crate) struct Summary {
     pub ages: Ages,
     pub requests: Clients,
     pub reads: Clients,
+}
+
+/// A node that is not in the membership, but whose replica may think so. It is known only among many groups.
+#[derive(Clone, Debug)]
+pub(crate) struct FormerMember {
+    pub name: Arc<str>,
+    /// Whether it has asked for a vote. If not, it has only just been removed, and may know that.
+    pub has_campaigned: bool,
+    /// By then, it would have asked for a vote again.
+    pub expires_at: Instant,
 }
 
 /// What made a node stop. The values are those of `raft_failure_cause`.
@@ -84,6 +98,9 @@ impl Summary {
 
     pub fn set_leader(&mut self, leader: Option<&str>) {
         self.has_leader = leader.is_some();
+        if self.has_leader {
+            self.campaigning_since = None;
+        }
         if let Some(leader) = leader
             && self.last_leader.as_deref() != Some(leader)
         {

@@ -5,7 +5,10 @@
 
 use super::run::{Report, Target, culprit, start_rules};
 use protobuf::Message as _;
-use raft::eraftpb::{ConfChange, Entry, EntryType, Message};
+use raft::eraftpb::{
+    ConfChange, ConfChangeSingle, ConfChangeTransition, ConfChangeType, ConfChangeV2, Entry,
+    EntryType, Message,
+};
 use raft::storage::MemStorage;
 use raft::{Config, RawNode, StateRole};
 use std::collections::{BTreeMap, BTreeSet};
@@ -35,9 +38,14 @@ struct Replica {
 
 impl Replica {
     fn apply(&mut self, entries: Vec<Entry>) {
-        for entry in entries.iter().filter(|it| it.entry_type == EntryType::EntryConfChange) {
-            let change = ConfChange::parse_from_bytes(&entry.data).unwrap();
-            self.node.apply_conf_change(&change).unwrap();
+        for entry in entries {
+            if entry.entry_type == EntryType::EntryConfChange {
+                let change = ConfChange::parse_from_bytes(&entry.data).unwrap();
+                self.node.apply_conf_change(&change).unwrap();
+            } else if entry.entry_type == EntryType::EntryConfChangeV2 {
+                let change = ConfChangeV2::parse_from_bytes(&entry.data).unwrap();
+                self.node.apply_conf_change(&change).unwrap();
+            }
         }
     }
 
@@ -164,6 +172,45 @@ impl Cluster {
     pub fn leader(&self, group: u64) -> Option<Place> {
         let mut replicas = self.replicas.range((group, 0)..(group + 1, 0));
         replicas.find(|(_, it)| it.node.raft.state == StateRole::Leader).map(|(place, _)| *place)
+    }
+
+    fn change(&mut self, (group, node_id): Place, change_type: ConfChangeType) {
+        let change = ConfChange { node_id, change_type, ..ConfChange::default() };
+        let leader = self.leader(group).unwrap();
+        let leader = self.replicas.get_mut(&leader).unwrap();
+        leader.node.propose_conf_change(Vec::new(), change).unwrap();
+        self.deliver(group);
+    }
+
+    /// Replaces a follower with one on the node `to`. The old one does not hear of its removal.
+    pub fn replace(&mut self, old: Place, to: u64, first_voters: [u64; 3]) {
+        self.start((old.0, to), first_voters);
+        self.change((old.0, to), ConfChangeType::AddNode);
+        self.deaf.insert(old);
+        self.change(old, ConfChangeType::RemoveNode);
+        self.deaf.remove(&old);
+    }
+
+    /// Does the same in a joint change, of which the old follower sees only the beginning.
+    pub fn replace_jointly(&mut self, old: Place, to: u64, first_voters: [u64; 3]) {
+        let group = old.0;
+        self.start((group, to), first_voters);
+        let step =
+            |change_type, node_id| ConfChangeSingle { change_type, node_id, ..Default::default() };
+        let steps =
+            vec![step(ConfChangeType::AddNode, to), step(ConfChangeType::RemoveNode, old.1)];
+        let transition = ConfChangeTransition::Explicit;
+        let enter = ConfChangeV2 { transition, changes: steps.into(), ..Default::default() };
+        for change in [enter, ConfChangeV2::default()] {
+            let leader = self.leader(group).unwrap();
+            let leader = self.replicas.get_mut(&leader).unwrap();
+            leader.node.propose_conf_change(Vec::new(), change).unwrap();
+            self.deliver(group);
+            self.deaf.insert(old);
+        }
+        self.deaf.remove(&old);
+        let members = self.replicas[&old].node.raft.prs().conf().to_conf_state();
+        assert!(members.voters_outgoing.contains(&old.1), "{members:?}");
     }
 
     /// Passes the messages of `group` on until there are no more.

@@ -3,14 +3,104 @@
 use super::cluster::{Cluster, name};
 use std::collections::BTreeSet;
 
+/// Node 3 is a follower in each of these groups.
+fn voters(group: u64) -> [u64; 3] {
+    if group.is_multiple_of(2) { [1, 2, 3] } else { [2, 1, 3] }
+}
+
 /// Each of the three nodes leads a third of these groups.
 fn spread(group: u64) -> [u64; 3] {
     [0, 1, 2].map(|nth| (group + nth) % 3 + 1)
 }
 
-/// Node 3 is a follower in each of these groups.
-fn voters(group: u64) -> [u64; 3] {
-    if group.is_multiple_of(2) { [1, 2, 3] } else { [2, 1, 3] }
+/// Moves a replica from node 3 to node 4 every 3 s, and unregisters the old one a minute later.
+fn rebalance(cluster: &mut Cluster) {
+    let group = cluster.second / 3;
+    cluster.create(group, voters(group));
+    cluster.wait(1);
+    cluster.replace((group, 3), 4, voters(group));
+    if let Some(earlier) = group.checked_sub(20) {
+        cluster.unregister((earlier, 3));
+    }
+    cluster.wait(2);
+}
+
+#[test]
+fn steady_moves_are_quiet_and_hide_no_group_that_loses_two_nodes() {
+    Cluster::with(|cluster| {
+        const LOST: u64 = 1_000;
+        cluster.create(LOST, [5, 6, 3]);
+        while cluster.second < 120 {
+            rebalance(cluster);
+        }
+        cluster.assert_quiet(None);
+
+        cluster.kill(5);
+        cluster.kill(6);
+        while cluster.second < 120 + 48 {
+            rebalance(cluster);
+        }
+        assert_eq!(cluster.wait_for_page(0), BTreeSet::from([&*name(LOST)]));
+    });
+}
+
+#[test]
+fn a_node_that_returns_after_its_replicas_have_moved_is_quiet_until_one_of_those_groups_fails() {
+    Cluster::with(|cluster| {
+        const GROUPS: u64 = 80;
+        for group in 0..GROUPS {
+            cluster.start((group, 1), voters(group));
+            cluster.start((group, 2), voters(group));
+            cluster.campaign((group, voters(group)[0]));
+            cluster.replace((group, 3), 4, voters(group));
+        }
+        // The leaders forget that they have removed it.
+        cluster.wait(32);
+        for group in 0..GROUPS {
+            cluster.start((group, 3), voters(group));
+        }
+        cluster.wait(60);
+        cluster.assert_quiet(None);
+
+        cluster.deaf.extend([1, 2, 4].map(|id| (7, id)));
+        assert!(cluster.wait_for_page(16).contains(&*name(7)));
+    });
+}
+
+/// Returns the groups that page after node 3 has missed the end of a joint change in each of the `stranded` groups,
+/// and has then lost its peers in as many other groups.
+fn strand_and_then_lose(cluster: &mut Cluster, stranded: u64) -> BTreeSet<&str> {
+    const LOST: u64 = 1_000;
+    for group in 0..stranded {
+        cluster.create(LOST + group, [5, 6, 3]);
+        cluster.create(group, voters(group));
+        cluster.replace_jointly((group, 3), 4, voters(group));
+    }
+    cluster.wait(90);
+    cluster.assert_quiet(None);
+
+    // The other nodes stay up, so that only node 3 can report these groups.
+    cluster.create(2 * LOST, [5, 6, 4]);
+    for group in 0..stranded {
+        cluster.unregister((LOST + group, 5));
+        cluster.unregister((LOST + group, 6));
+    }
+    cluster.wait_for_page(52)
+}
+
+#[test]
+fn a_voter_that_misses_the_end_of_a_joint_change_is_quiet_and_hides_no_lost_group() {
+    Cluster::with(|cluster| {
+        assert_eq!(strand_and_then_lose(cluster, 1), BTreeSet::from([&*name(1_000)]));
+    });
+}
+
+#[test]
+fn many_voters_that_miss_the_end_of_a_joint_change_are_quiet_and_hide_no_lost_groups() {
+    Cluster::with(|cluster| {
+        let groups = strand_and_then_lose(cluster, 12);
+        assert!((0..12).all(|stranded| !groups.contains(&*name(stranded))), "{groups:?}");
+    });
 }
 
 fn lose_one_node_and_then_another(first: u64, second: u64) {
