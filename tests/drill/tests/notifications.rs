@@ -18,6 +18,10 @@ const RECORDINGS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/recordings");
 const SPEED: u32 = 20;
 /// A critical alert must page if it fires for this many seconds.
 const TIME_TO_PAGE: usize = 10;
+/// The seconds from the first page of a group to its first message.
+const GROUP_WAIT: usize = 5;
+/// With a silenced node, the last state of a recording lasts for this many more seconds.
+const TIME_TO_PAGE_BESIDE_SILENCE: usize = 120;
 
 type Labels = BTreeMap<String, String>;
 
@@ -77,8 +81,8 @@ impl Alertmanager {
         self.send("/api/v2/alerts", &json!([alert]));
     }
 
-    /// Silences the node with the label `name` and `value`, and then sends all `alerts` at once.
-    fn post_silenced(&self, namespace: &str, (name, value): (&str, &str), alerts: &[&Labels]) {
+    /// Silences the node with the label `name` and `value`.
+    fn silence(&self, namespace: &str, (name, value): (&str, &str)) {
         let time = |time| humantime::format_rfc3339_millis(time).to_string();
         let matcher = |name, value| json!({"name": name, "value": value, "isRegex": false});
         let now = SystemTime::now();
@@ -88,6 +92,9 @@ impl Alertmanager {
             "createdBy": "operator", "comment": "repair",
         });
         self.send("/api/v2/silences", &silence);
+    }
+
+    fn post_at_once(&self, namespace: &str, alerts: &[&Labels]) {
         let mut body = Vec::new();
         for labels in alerts {
             let mut alert = json!({"labels": labels});
@@ -118,10 +125,15 @@ impl Alertmanager {
         inbox
     }
 
-    /// Sends the changes of each second. The alerts that remain are resolved at the end.
-    fn play(&self, namespace: &str, firing: &[BTreeSet<Labels>]) {
+    /// Sends the changes of each second, and then calls `on_second`. The alerts that remain are resolved at the end.
+    fn play(
+        &self,
+        namespace: &str,
+        firing: &[BTreeSet<Labels>],
+        mut on_second: impl FnMut(&BTreeSet<Labels>),
+    ) {
         let (start, none) = (Instant::now(), BTreeSet::new());
-        let (mut before, mut critical_seconds) = (&none, 0);
+        let mut before = &none;
         for (second, now) in (0..).zip(firing.iter().chain([&none])) {
             thread::sleep((Duration::from_secs(second) / SPEED).saturating_sub(start.elapsed()));
             for labels in now.difference(before).chain(before.difference(now)) {
@@ -134,13 +146,47 @@ impl Alertmanager {
                 self.post(&alert);
             }
             before = now;
-            let is_critical = now.iter().any(|labels| labels["severity"] == "critical");
-            critical_seconds = if is_critical { critical_seconds + 1 } else { 0 };
+            on_second(now);
+        }
+    }
+
+    /// Plays a recording, and waits for a page whenever one is due.
+    fn play_expecting_pages(&self, namespace: &str, firing: &[BTreeSet<Labels>]) {
+        let mut critical_seconds = 0;
+        self.play(namespace, firing, |alerts| {
+            critical_seconds = if alerts.iter().any(is_page) { critical_seconds + 1 } else { 0 };
             if critical_seconds == TIME_TO_PAGE {
                 wait_until(&format!("a page for {namespace}"), || self.inbox(namespace).pages > 0);
             }
+        });
+    }
+}
+
+fn is_page(labels: &Labels) -> bool {
+    labels["severity"] == "critical"
+}
+
+/// Returns the second in which each page of a recording begins, and the number of seconds for which it fires.
+fn pages_of(firing: &[BTreeSet<Labels>]) -> BTreeMap<&Labels, (usize, usize)> {
+    let mut pages = BTreeMap::new();
+    for (second, alerts) in firing.iter().enumerate() {
+        for labels in alerts.iter().filter(|labels| is_page(labels)) {
+            pages.entry(labels).or_insert((second, 0)).1 += 1;
         }
     }
+    pages
+}
+
+/// Whether a page begins after the first message, and is not about a node of that message. It must then be sent
+/// too, because that node may be silenced.
+fn has_later_page(firing: &[BTreeSet<Labels>]) -> bool {
+    let pages = pages_of(firing);
+    let Some((first, (began, _))) = pages.iter().min_by_key(|(_, (began, _))| *began) else {
+        return false;
+    };
+    pages.iter().any(|(labels, (second, _))| {
+        *second > began + GROUP_WAIT && labels.get("instance") != first.get("instance")
+    })
 }
 
 fn score(recording: &Path) -> Value {
@@ -184,22 +230,23 @@ fn replay_recordings() -> BTreeMap<String, Vec<BTreeSet<Labels>>> {
 
 #[test]
 #[ignore = "needs Alertmanager"]
-fn each_recording_is_at_most_one_page_and_four_messages() {
+fn each_recording_is_at_most_one_page_and_few_messages() {
     let runs = replay_recordings();
     // They run at once, so each must page during the outages of the others.
     let alertmanager = Alertmanager::start();
     thread::scope(|scope| {
         for (name, firing) in &runs {
-            scope.spawn(|| alertmanager.play(name, firing));
+            scope.spawn(|| alertmanager.play_expecting_pages(name, firing));
         }
     });
-    for name in runs.keys() {
+    for (name, firing) in &runs {
         let inbox = wait(|| {
             let inbox = alertmanager.inbox(name);
             if inbox.open_groups.is_empty() { Ok(inbox) } else { Err(format!("{name}: {inbox:?}")) }
         });
         println!("{name}: {inbox:?}");
-        assert!(inbox.pages <= 1 && inbox.messages <= 4, "{name}: {inbox:?}");
+        let updates = usize::from(has_later_page(firing));
+        assert!(inbox.pages <= 1 && inbox.messages <= 4 + updates, "{name}: {inbox:?}");
     }
     assert_eq!(alertmanager.inbox("kill-majority-41").pages, 1);
 }
@@ -253,7 +300,8 @@ fn a_silenced_node_hides_no_page_of_another_node_or_of_the_clients() {
             &page("RaftWritesFailing", Some("1")),
             &page("RaftClientsUnserved", None),
         ];
-        alertmanager.post_silenced(label, (label, "3"), &alerts);
+        alertmanager.silence(label, (label, "3"));
+        alertmanager.post_at_once(label, &alerts);
         let expected =
             BTreeSet::from(["RaftClientsUnserved", "RaftWritesFailing"].map(String::from));
         wait_until("both pages", || alertmanager.inbox(label).alert_names == expected);
@@ -264,28 +312,32 @@ fn a_silenced_node_hides_no_page_of_another_node_or_of_the_clients() {
 #[ignore = "needs Alertmanager"]
 fn each_recording_of_an_outage_pages_with_any_one_node_silenced() {
     let (runs, alertmanager) = (replay_recordings(), Alertmanager::start());
-    let mut namespaces = Vec::new();
+    let (mut silenced, mut hidden) = (Vec::new(), Vec::new());
     for (name, firing) in &runs {
-        // Each set of pages that lasts long enough to be sent while the group commits or serves nothing.
-        let mut seconds = BTreeMap::<Vec<&Labels>, usize>::new();
-        for alerts in firing {
-            let pages = alerts.iter().filter(|labels| labels["severity"] == "critical");
-            *seconds.entry(pages.collect()).or_default() += 1;
-        }
-        let is_outage = |labels: &&Labels| {
-            ["RaftNoQuorum", "RaftClientsUnserved"].contains(&labels["alertname"].as_str())
-        };
-        seconds.retain(|pages, seconds| *seconds >= TIME_TO_PAGE && pages.iter().any(is_outage));
-        for (index, pages) in seconds.keys().enumerate() {
-            for node in BTreeSet::from_iter(pages.iter().filter_map(|it| it.get("instance"))) {
-                let namespace = format!("{name} {index} {node}");
-                alertmanager.post_silenced(&namespace, ("instance", node), pages);
-                namespaces.push((namespace, pages.clone()));
+        let mut pages = pages_of(firing);
+        pages.retain(|_, (_, seconds)| *seconds >= TIME_TO_PAGE);
+        for node in BTreeSet::from_iter(firing.iter().flatten().filter_map(|it| it.get("instance")))
+        {
+            if pages.keys().any(|labels| labels.get("instance") != Some(node)) {
+                let last = firing.last().cloned().unwrap_or_default();
+                let longer = [firing.clone(), vec![last; TIME_TO_PAGE_BESIDE_SILENCE]].concat();
+                silenced.push((format!("{name} {node}"), node, longer));
+            } else if !pages.is_empty() {
+                hidden.push(name);
             }
         }
     }
-    assert!(namespaces.iter().any(|(name, _)| name.starts_with("kill-majority-41")));
-    for (name, pages) in &namespaces {
-        wait_until(&format!("a page for {name}: {pages:?}"), || alertmanager.inbox(name).pages > 0);
+    // No request is reported in these, and no canary runs. So only the leader knows that its writes are slow.
+    assert_eq!(hidden, ["all-disks-slow-65", "overload-59"]);
+    assert!(silenced.iter().any(|(name, ..)| name == "kill-majority-41 ash"));
+
+    thread::scope(|scope| {
+        for (name, node, firing) in &silenced {
+            alertmanager.silence(name, ("instance", node));
+            scope.spawn(|| alertmanager.play(name, firing, |_| {}));
+        }
+    });
+    for (name, ..) in &silenced {
+        wait_until(&format!("a page for {name}"), || alertmanager.inbox(name).pages > 0);
     }
 }

@@ -4,7 +4,8 @@
 //! that group's interval. An alert is inhibited only if its [`Role`] in the catalogue says so.
 //!
 //! A silenced alert still inhibits. A node's page therefore inhibits only the pages of that node, or else
-//! silencing one node for repair would hide the outage of its cluster.
+//! silencing one node for repair would hide the outage of its cluster. A silenced alert also opens its group,
+//! after which the first page that is not silenced waits for the group's interval. So that interval is short.
 
 use tachometer_catalogue::labels::GROUP_LABELS;
 use tachometer_catalogue::meaning::{CLUSTER_ALERTS, Role, names};
@@ -27,6 +28,8 @@ pub fn alertmanager_config(roles: &[(String, String)], webhook: &str) -> String 
     # One page for each cluster. Lost or diverging data pages separately.
     - matchers: ['alertname =~ "{CLUSTER_ALERTS}"', 'alertname !~ "{damage}"']
       group_by: [{cluster}]
+      # A page waits this long at most if a silenced node has opened the group.
+      group_interval: 1m
   - matchers: ['alertname =~ "{CLUSTER_ALERTS}"']
     group_by: [{cluster}]
     group_wait: 30s

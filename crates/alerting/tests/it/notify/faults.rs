@@ -302,6 +302,17 @@ fn a_silenced_alert_is_not_sent_with_the_others() {
     assert_eq!((messages.len(), statuses(&messages)), (2, [("lag", "firing")].into()));
 }
 
+#[test]
+fn a_silenced_outage_holds_no_other_page_of_its_cluster_back() {
+    let mut channel = Channel::new();
+    silence(&mut channel.node, "a", 600);
+    channel.stay(20, &["quorum"]);
+    channel.step(&["quorum", "b"]);
+    channel.step(&["quorum"]);
+    let messages = channel.finish();
+    assert_eq!(statuses(&messages[..1]), [("b", "firing")].into());
+}
+
 /// Checks each sequence of four states against a receiver that tracks alerts and groups.
 #[test]
 fn a_receiver_learns_of_every_alert_and_is_left_with_none_that_has_resolved() {
