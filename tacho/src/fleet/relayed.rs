@@ -11,10 +11,13 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tachometer::source::{Sample, SampleKind, Samples};
+use tachometer_query::interval::usual_gap_ms;
 
 pub(super) const AGE: &str = "fleet_target_age_seconds";
 /// The labels that identify a relayed process.
 const IDENTITY: [&str; 2] = ["instance", "job"];
+/// The number of steps from which the interval of a process is estimated.
+const MEASURED_STEPS: usize = 7;
 
 /// The processes that one target relays.
 #[derive(Debug, Default)]
@@ -25,13 +28,35 @@ pub struct Relayed {
     pub interval: Arc<Mutex<Duration>>,
 }
 
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Debug, Default)]
 struct Process {
     /// The timestamp of its newest sample, in Unix milliseconds.
     newest_ms: i64,
-    /// The shortest step by which that timestamp has advanced.
-    step_ms: Option<u64>,
+    /// The last steps by which that timestamp has advanced.
+    steps_ms: Vec<i64>,
+    /// The interval that they show.
+    interval_ms: Option<i64>,
     is_raft_node: bool,
+}
+
+impl Process {
+    /// Continues the estimate of the interval from the `last` scrape.
+    fn follow(&mut self, last: Process) {
+        self.steps_ms = last.steps_ms;
+        if self.newest_ms > last.newest_ms {
+            if self.steps_ms.len() == MEASURED_STEPS {
+                self.steps_ms.remove(0);
+            }
+            self.steps_ms.push(self.newest_ms - last.newest_ms);
+        }
+        // A fleet that scrapes less often than the relay sees steps of up to twice the shortest, and each new
+        // interval reloads the rules. So it rises only to over 2.5 times as much.
+        let usual_ms = usual_gap_ms(self.steps_ms.clone());
+        self.interval_ms = match (last.interval_ms, usual_ms) {
+            (Some(known), Some(usual)) if usual / 5 <= known / 2 => Some(known.min(usual)),
+            _ => usual_ms,
+        };
+    }
 }
 
 /// Whether the relaying server computes the metric `name` itself, even if the process is dead.
@@ -57,19 +82,18 @@ impl Relayed {
         }
         let current = current.into_iter().map(|(identity, mut process)| {
             let identity = identity.map(str::to_owned);
-            if let Some(last) = self.processes.get(&identity) {
-                let step_ms = Some(process.newest_ms.abs_diff(last.newest_ms)).filter(|ms| *ms > 0);
-                process.step_ms = step_ms.into_iter().chain(last.step_ms).min();
+            if let Some(last) = self.processes.remove(&identity) {
+                process.follow(last);
             }
             (identity, process)
         });
         self.processes = current.collect();
 
         let nodes = self.processes.values().filter(|process| process.is_raft_node);
-        let step_ms = nodes.filter_map(|process| process.step_ms).max();
+        let interval_ms = nodes.filter_map(|process| process.interval_ms).max();
         // Keep the interval while all nodes are down, so that the rules do not change.
-        if let Some(step_ms) = step_ms {
-            *self.interval.lock() = Duration::from_secs((step_ms + 500) / 1_000);
+        if let Some(ms) = interval_ms {
+            *self.interval.lock() = Duration::from_secs((ms.unsigned_abs() + 500) / 1_000);
         }
 
         let ages = self.processes.iter().filter_map(|([instance, job], process)| {
@@ -86,5 +110,42 @@ impl Relayed {
             family.unit = "seconds".to_owned();
             family.series.extend(ages);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns each interval that is found while the samples of a node advance by `steps`. All are in seconds.
+    fn intervals(steps: &[i64]) -> Vec<u64> {
+        let mut relayed = Relayed::default();
+        let (mut now_ms, mut intervals) = (1_000_000, Vec::new());
+        for step in [0].iter().chain(steps) {
+            now_ms += step * 1_000;
+            let mut sample = Sample::number([("instance", "n1")], 1.0);
+            sample.time_ms = Some(now_ms);
+            let mut samples = Samples::default();
+            samples.family("raft_member", SampleKind::Gauge, "").series.push(sample);
+            relayed.add_ages(&mut samples, now_ms);
+            intervals.push(relayed.interval.lock().as_secs());
+        }
+        intervals.dedup();
+        intervals
+    }
+
+    #[test]
+    fn the_interval_follows_that_of_the_relay() {
+        assert_eq!(intervals(&[[5; 10], [60; 10], [15; 10]].concat()), [0, 5, 60, 15]);
+    }
+
+    #[test]
+    fn an_early_a_missed_or_a_repeated_sample_does_not_change_it() {
+        assert_eq!(intervals(&[15, 15, 2, 15, 0, 0, 0, 0, 120, 15]), [0, 15]);
+    }
+
+    #[test]
+    fn it_is_steady_if_the_fleet_skips_samples() {
+        assert_eq!(intervals(&[5, 10, 10, 5, 10, 10, 10, 5, 5, 10, 5, 5]), [0, 5]);
     }
 }
