@@ -21,7 +21,8 @@ use tachometer_engine::runtime::spawn_thread;
 use tachometer_support::limits::{
     HTTP_BACKEND_THREADS, HTTP_LIVE_GAP, HTTP_LIVE_TIME_LIMIT, HTTP_QUERY_THREADS,
 };
-use tachometer_support::sync::{Condvar, Mutex};
+use tachometer_support::sync::Mutex;
+use tachometer_support::worker::Mailbox;
 
 /// A call that has been submitted to the pool.
 pub(crate) struct Job {
@@ -36,41 +37,21 @@ pub(crate) struct Job {
 type FinishedJobs = VecDeque<(Job, Option<Reply>)>;
 
 /// The jobs that wait for the threads of one [`Queue`]. A channel would be many times more code.
+type Backlog = Mailbox<VecDeque<Job>>;
+
+/// Waits for the next job. Returns `None` once `backlog` is stopped and empty.
+fn next_job(backlog: &Backlog) -> Option<Job> {
+    let is_idle = |jobs: &VecDeque<Job>| jobs.is_empty() && !backlog.is_stopping();
+    backlog.wait_while(backlog.lock(), None, is_idle).pop_front()
+}
+
+/// Stops a [`Backlog`] when dropped.
 #[derive(Default)]
-struct Backlog {
-    state: Mutex<BacklogState>,
-    changed: Condvar,
-}
-
-#[derive(Default)]
-struct BacklogState {
-    jobs: VecDeque<Job>,
-    is_closed: bool,
-}
-
-impl Backlog {
-    /// Waits for the next job. Returns `None` once the backlog is closed and empty.
-    fn next(&self) -> Option<Job> {
-        let is_idle = |state: &mut BacklogState| state.jobs.is_empty() && !state.is_closed;
-        self.changed.wait_while(self.state.lock(), is_idle).jobs.pop_front()
-    }
-}
-
-/// Adds jobs to a [`Backlog`], and closes it when dropped.
-#[derive(Default)]
-struct Sender(Arc<Backlog>);
-
-impl Sender {
-    fn send(&self, job: Job) {
-        self.0.state.lock().jobs.push_back(job);
-        self.0.changed.notify_one();
-    }
-}
+struct Sender(Backlog);
 
 impl Drop for Sender {
     fn drop(&mut self) {
-        self.0.state.lock().is_closed = true;
-        self.0.changed.notify_all();
+        self.0.stop();
     }
 }
 
@@ -97,7 +78,7 @@ impl Pool {
                 let (dispatcher, backlog) = (dispatcher.clone(), sender.0.clone());
                 let (results, waker) = (finished_jobs.clone(), waker.clone());
                 spawn_thread(name, move || {
-                    while let Some(mut job) = backlog.next() {
+                    while let Some(mut job) = next_job(&backlog) {
                         if job.cancel_token.strong_count() == 0 {
                             continue;
                         }
@@ -129,12 +110,12 @@ impl Pool {
     }
 
     pub(crate) fn submit(&self, job: Job) {
-        let jobs = match job.call.queue() {
+        let Sender(backlog) = match job.call.queue() {
             Queue::Queries => &self.queries,
             Queue::Status => &self.status,
             Queue::Dashboard => &self.dashboard,
         };
-        jobs.send(job);
+        backlog.update(|jobs| jobs.push_back(job));
     }
 
     /// Returns a finished job if there is one. Dashboard updates that were too slow for the
