@@ -10,7 +10,7 @@ use crate::thresholds::FAILED_SHARE;
 use std::time::Duration;
 use tachometer_engine::declare::{Alert, Series, Severity};
 
-pub use crate::raft::clients::{LATE_REQUESTS, portable_late_requests};
+pub use crate::raft::clients::{LATE_REQUESTS, groups_and_canaries, portable_late_requests};
 pub use crate::raft::counts::{PROMOTED_REPLICAS, raft_group_bundles, unserved_groups};
 
 /// The share of the last 15 s that pages. Clients that wait send little, so an outage can be a small share
@@ -238,14 +238,6 @@ impl Judges for Series {
             .alert(page)
             .alert(alert(service.warning, is_small).hold(WARNING_HOLD))
     }
-}
-
-/// Returns the series of the Raft groups and of the canaries, for queries over `window` that need no
-/// recording rule and run on any server.
-pub fn groups_and_canaries(window: &str) -> [RequestSeries; 2] {
-    let mut groups = crate::raft::clients::service().requests;
-    groups.late = Late::Expression(format!("({})", portable_late_requests(window)));
-    [groups, crate::canary::service().requests]
 }
 
 /// Returns the labels that tell the replicas of one group apart, unless the roster knows better.

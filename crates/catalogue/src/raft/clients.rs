@@ -63,6 +63,14 @@ pub fn portable_late_requests(window: &str) -> String {
     )
 }
 
+/// Returns the series of the Raft groups and of the canaries, for queries over `window` that need no
+/// recording rule and run on any server.
+pub fn groups_and_canaries(window: &str) -> [RequestSeries; 2] {
+    let mut groups = service().requests;
+    groups.late = Late::Expression(format!("({})", portable_late_requests(window)));
+    [groups, crate::canary::service().requests]
+}
+
 fn late_in_classic_buckets(window: &str) -> String {
     let bucket = |bound: &str| format!("increase({DURATIONS}_bucket{{le=\"{bound}\"}}[{window}])");
     format!("{} - ignoring (le) {} > 0", bucket("+Inf"), bucket(&DEFAULT_LATENCY.to_string()))
