@@ -6,8 +6,9 @@ use std::any::Any;
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
+use tachometer_catalogue::meaning::is_about_routes;
 use tachometer_catalogue::served::raft_group_bundles;
-use tachometer_diagnosis::{Roles, SHORTEST_INTERVAL, Verdict, is_reviewed};
+use tachometer_diagnosis::{Roles, SHORTEST_INTERVAL, Verdict, is_diagnosed};
 use tachometer_query::bound::Reading;
 use tachometer_query::{Labels, QueryError};
 use tachometer_support::late::{HANDOVER_INTERVALS, SILENT_INTERVALS};
@@ -60,7 +61,7 @@ impl Diagnoser for Clusters {
     fn prepare(&mut self, groups: &[GroupState], reading: &mut Reading<'_>) -> bool {
         let built_in = groups.iter().filter(|state| state.group.is_from_bundle);
         let mut rules = built_in.flat_map(|state| state.group.rules.iter().zip(&state.rules));
-        if !rules.clone().any(|(rule, _)| is_reviewed(&rule.name)) {
+        if !rules.clone().any(|(rule, _)| is_diagnosed(&rule.name) || is_about_routes(&rule.name)) {
             self.silent = SilentReplicas::default();
             return false;
         }

@@ -468,12 +468,12 @@ impl ControlPlaneMetrics {
 
 pub(crate) const MEANINGS: &[Meaning] = &[
     Meaning::new("ControlPlaneClientsDegraded", Role::Separate),
-    Meaning::new("ControlPlaneClientsUnserved", Role::Separate),
+    Meaning::new("ControlPlaneClientsUnserved", Role::Separate).of_routes(),
     Meaning::new("CoreNodeUnhealthy", Role::Separate),
     Meaning::new("EventStoreClientsDegraded", Role::Separate),
     Meaning::new("HighErrorRate", Role::Separate),
     Meaning::new("HighIngestionLatency", Role::Separate),
-    Meaning::new("HttpErrors", Role::Separate),
+    Meaning::new("HttpErrors", Role::Separate).of_routes(),
     Meaning::new("ProjectionBehind", Role::Separate),
     Meaning::new("ProjectionErrors", Role::Separate),
     Meaning::new("ReplaysFailed", Role::Separate),

@@ -55,5 +55,5 @@ fn service() -> Service {
 
 pub(crate) const MEANINGS: &[Meaning] = &[
     Meaning::new("HttpClientsDegraded", Role::Separate),
-    Meaning::new("HttpClientsUnserved", Role::Separate),
+    Meaning::new("HttpClientsUnserved", Role::Separate).of_routes(),
 ];

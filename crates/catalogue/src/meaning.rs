@@ -8,7 +8,8 @@
 mod table;
 
 pub use table::{
-    all, is_about_isolation, is_about_safety, is_target_down, limit, names, role, topic,
+    all, is_about_isolation, is_about_routes, is_about_safety, is_target_down, limit, names, role,
+    topic,
 };
 
 use crate::thresholds::Latencies;
@@ -101,15 +102,21 @@ pub struct Meaning {
     topic: Option<Topic>,
     /// Its limit, if that follows from the expected latency.
     limit: Option<Limit>,
+    /// Whether it judges the clients of a server's routes. It has no diagnosis, but what it lacks is listed.
+    judges_routes: bool,
 }
 
 impl Meaning {
     pub(crate) const fn new(name: &'static str, role: Role) -> Meaning {
-        Meaning { name, role, topic: None, limit: None }
+        Meaning { name, role, topic: None, limit: None, judges_routes: false }
     }
 
     pub(crate) const fn about(self, topic: Topic) -> Meaning {
         Meaning { topic: Some(topic), ..self }
+    }
+
+    pub(crate) const fn of_routes(self) -> Meaning {
+        Meaning { judges_routes: true, ..self }
     }
 
     pub(crate) const fn limited(self, limit: Limit) -> Meaning {

@@ -1,21 +1,12 @@
 //! [`Verdict`]: the diagnosis as a rule engine uses it.
 
 use crate::Samples;
-use crate::annotate::{annotate, is_diagnosed};
+use crate::annotate::annotate;
 use crate::reader::{REVIEW_MS, Reader};
 use crate::roster::roles::Roles;
 use std::time::Duration;
 use tachometer_query::bound::{BindingSlot, Reading};
 use tachometer_query::{Labels, QueryError};
-
-/// Whether a [review](Verdict::review) lists what the alert with this name lacks.
-pub fn is_reviewed(alert_name: &str) -> bool {
-    is_diagnosed(alert_name)
-        || matches!(
-            alert_name,
-            "HttpClientsUnserved" | "HttpErrors" | "ControlPlaneClientsUnserved"
-        )
-}
 
 /// What the diagnosis keeps between the evaluations of a rule engine.
 #[derive(Debug, Default)]

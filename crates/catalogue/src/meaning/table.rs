@@ -78,6 +78,12 @@ pub fn is_about_isolation(alert: &str) -> bool {
     }
 }
 
+/// Whether the alert with this name pages for the clients of a server's routes.
+#[inline]
+pub fn is_about_routes(alert: &str) -> bool {
+    built_in(alert).is_some_and(|meaning| meaning.judges_routes)
+}
+
 /// Whether the alert with this name is a fleet's warning that it cannot scrape a target.
 #[inline]
 pub fn is_target_down(alert: &str) -> bool {
