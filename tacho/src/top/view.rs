@@ -4,6 +4,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use serde::Deserialize;
 use tachometer_alerting::severity::usual_name;
+use tachometer_support::late::late_seconds;
 
 use super::slowest::Operation;
 use super::validators::Validator;
@@ -129,7 +130,7 @@ impl Health {
     /// three seconds old.
     pub fn is_stale(&self) -> bool {
         let interval = self.interval_seconds.unwrap_or(1.0);
-        self.age_seconds.is_some_and(|age| age > (3.0 * interval).max(3.0))
+        self.age_seconds.is_some_and(|age| age > late_seconds(interval.max(1.0)))
     }
 }
 
