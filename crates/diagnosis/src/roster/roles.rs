@@ -92,17 +92,17 @@ impl Roles {
     /// `declare::Alert::expression`, which programs may pass to Prometheus, so it can hold no placeholder.
     /// Nor can that released struct gain a field, because programs may construct it.
     pub fn apply(&self, grouping: &mut Grouping) {
-        let default = Roles::default();
+        let has = |names: &[String], label: &str| names.iter().any(|name| name == label);
+        // The list for a chain lacks `region`, because it may have a validator in each.
+        let cluster = CLUSTER_LABELS.iter().filter(|it| **it != "region");
         match grouping {
-            Grouping::Without(names)
-                if PROCESS_LABELS.iter().all(|it| names.iter().any(|name| name == it)) =>
-            {
+            Grouping::Without(names) if PROCESS_LABELS.iter().all(|it| has(names, it)) => {
                 exchange(names, &self.cluster, &self.node);
             }
-            Grouping::Only(names) if default.clusters().iter().all(|it| names.contains(it)) => {
+            Grouping::Only(names) if cluster.clone().all(|it| has(names, it)) => {
                 // A list that names a process needs all of its labels.
-                let keeps_all = names.iter().any(|name| name == "instance");
-                exchange(names, if keeps_all { &default.node } else { &self.node }, &self.cluster);
+                let removed = if has(names, "instance") { &BTreeSet::new() } else { &self.node };
+                exchange(names, removed, &self.cluster);
             }
             _ => {}
         }

@@ -446,3 +446,32 @@ fn a_layout_doubts_a_label_that_may_have_either_role() {
         }
     }
 }
+
+#[test]
+fn a_target_that_is_gone_is_a_validator_only_in_the_cluster_of_a_chain() {
+    let is_failing = |roles: &[(&str, &str)], job: &str, site: &str| {
+        let gone = [("instance", "a"), ("job", job), ("site", site)];
+        let validator = [("instance", "b"), ("job", "bft"), ("site", "east")];
+        let mut source = MemorySource(Vec::new());
+        for (name, labels, value) in [
+            ("up", gone, 0.0),
+            ("raft:node_known:timestamp_seconds", gone, 1.0),
+            ("hotstuff_own_state", validator, 0.0),
+        ] {
+            let samples = Vec::from_iter((0..10).map(|second| (second * 1_000, value)));
+            source = source.with(&[&[("__name__", name)], &labels[..]].concat(), &samples);
+        }
+        let bundles = [catalogue::hotstuff2::ParticipationMetrics::declaration()];
+        let mut files = vec![RuleFile::of_bundles("bft.yml", &bundles).unwrap()];
+        fix_roles(&mut files, &setting(roles));
+        let file = RuleFile::parse("bft.yml", &files[0].to_yaml()).unwrap();
+        let mut rules = Rules::new([file], RuleSettings::default());
+        for second in 0..10 {
+            assert_eq!(rules.evaluate(second * 1_000, &source).failures, 0);
+        }
+        rules.alerts().any(|(_, name, _)| name == "HotStuffOwnValidatorFailing")
+    };
+    assert!(is_failing(&[("site", "cluster")], "bft", "east"));
+    assert!(!is_failing(&[("site", "cluster")], "bft", "west"));
+    assert!(is_failing(&[("job", "node")], "other", "east"));
+}
