@@ -12,6 +12,26 @@
 //! fleet.reloads.at(Reload::Applied).inc();
 //! # Ok::<(), tachometer::Error>(())
 //! ```
+//!
+//! # Alerts
+//!
+//! The alerts also read these series of `tacho fleet`, which have the label `instance`:
+//!
+//! | Series | Value |
+//! |---|---|
+//! | `fleet_target_node` | 1 for each Raft ID of a target, in the label `node`. It stays while the target is down. |
+//! | `fleet_target_redundant` | 1 if another voter would report the loss of this target. |
+//! | `fleet_target_in_outage` | 1 while the target is stale together with many others, and for up to a minute after fewer than ten are left. |
+//! | `fleet_target_failed_scrapes` | The scrapes that have failed in a row. |
+//! | `fleet_target_unjudged` | 1 while the target has no recent data and the fleet is short of CPU. |
+//! | `fleet_target_failure` | Why the last scrape failed: 0 it did not, 1 refused or closed, 2 no response, 3 another reason. |
+//!
+//! A fleet is short of CPU if its scrapes start over a second late. Timeouts and old data then
+//! raise none of the `FleetTarget` alerts, unless the target was already stale. A refused
+//! connection still counts.
+//!
+//! A target that is added later has five minutes to answer. The fleet's first targets get no such
+//! time, because it cannot tell them from dead ones.
 
 use crate::meaning::{Meaning, Pattern, Role, Topic};
 use crate::thresholds::PEER_RATIO;

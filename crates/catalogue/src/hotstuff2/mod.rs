@@ -27,6 +27,10 @@
 //! Durations are recorded in nanoseconds and exported in seconds. Recording rules
 //! (`RuleFile::of_bundles`) derive throughput, ratios and efficiency from the counters of all five
 //! bundles.
+//!
+//! Without a `Validator`, the alerts compare counters. `HotStuffCommitsStalled` never pages within
+//! `alerts.max_block_time`. It takes 18 s and 18 blocks to learn the block time, also after a halt,
+//! so the first slow block after a long catch-up can page briefly.
 
 mod consensus;
 mod labels;

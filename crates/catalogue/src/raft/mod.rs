@@ -39,6 +39,93 @@
 //! 128 buckets of 1 to 8 bytes for every power-of-two range in which it has values. With thousands
 //! of groups, use `RaftMetrics::register_as` to select
 //! [`Precision::One`](tachometer_engine::Precision::One), which has an eighth as many buckets.
+//!
+//! # How soon the alerts fire
+//!
+//! The simulation and the adapters' tests check these times, with one sample per second and
+//! elections that take a few seconds. Those of `RaftLogsLost`, `RaftLeaderPaused` and
+//! `RaftLeaderUnstable` follow from their rules.
+//!
+//! | Fault | Alert | Fires within |
+//! |---|---|---|
+//! | The group has no quorum, with or without writes | `RaftNoQuorum` | 10 s |
+//! | Writes hang, or reads fail | `RaftWritesFailing`, `RaftReadsFailing` | 16 s |
+//! | Writes or reads are slow | `RaftWritesSlow`, `RaftReadsSlow` | 40 s, 25 s |
+//! | The leader keeps being paused, for a tenth of the time | `RaftLeaderPaused` | 30 s |
+//! | The leader changes over six times in a minute | `RaftLeaderUnstable` | 6 s after the seventh |
+//! | The group falls apart | `RaftSplitBrain` | 30 s |
+//! | Entries or all logs are lost | `RaftCommitsLost`, `RaftLogsLost` | 35 s, 20 s |
+//! | A node is cut off while another leads | `RaftNodeIsolated` | 12 s |
+//! | A follower or the leader is down | `RaftFollowerSilent` | 10 s, 15 s |
+//! | A follower is down while there are writes | `RaftFollowerLag` | 13 s |
+//! | A log write, an apply or the loop hangs | `RaftOperationStalled`, `RaftLoopStalled` | 5 s |
+//! | A disk, a loop or one node is slow | `RaftDiskSlow`, `RaftTurnsSlow`, `RaftNodeSlowerThanPeers` | 30 s |
+//! | 40 % of a follower's messages are lost | `RaftRpcErrors` | 60 s |
+//!
+//! # Limits of the alerts
+//!
+//! - `RaftLeaderPaused` goes by the share of the time, so it pages even if waiting clients send so
+//!   little that under 1 % of the requests are late.
+//! - `RaftCommitsStalled` spares a follower that has a leader, because it may be waiting for a
+//!   snapshot.
+//! - `RaftSplitBrain` needs two leaders whose memberships have shrunk in the last ten minutes,
+//!   without a removal, and together fit into the former one. It lasts until one leader is left.
+//! - `RaftCommitsLost` lasts for about ten minutes, or until the log reaches its former length. It
+//!   can miss a loss that new writes make up for within 15 s, and any loss if the rules are
+//!   evaluated less often than every 15 s and every four samples. After a restart of the monitor,
+//!   it and `RaftSplitBrain` end only once their windows of ten minutes are full again.
+//! - A new group with the labels of an old one does not count as a loss if the old probe was
+//!   unregistered in a process that goes on and exports its start time.
+//! - What happened before a node's first sample is not counted, as when a fleet starts in the last
+//!   seconds of an outage.
+//! - Without `raft_follower_silence_seconds`, a follower's last response is compared with the time
+//!   of the sample, so the scraper's clock must agree with the node's to within a few seconds.
+//!
+//! ## Groups that share their series
+//!
+//! A node that is cut off only warns if the leaders count all of its groups as served. If
+//! `RaftGroupsUnserved` pages, the node's promoted examples page too, unless their leaders have
+//! promoted them.
+//!
+//! `RaftGroupsDown` pages if a node is gone, and so are enough of the nodes with which it last
+//! shared groups to be all voters of its smallest. It lasts until enough of them have groups again,
+//! for at most a day, and stands in for `RaftClusterDown` of a pinned group. Its rules record a
+//! series for each pair of nodes that share groups. They do not know which groups, so it can page
+//! although each has a voter left. Learners count among those nodes, and a node that is not scraped
+//! or has shut down gracefully counts as gone. Nodes that are replaced in turn do not page, nor do
+//! nodes that share no group, such as those of one zone.
+//!
+//! These pages differ from those of full series:
+//!
+//! - `RaftOftenUnavailable` needs a minute of promotion. If the leader changes, it needs that on
+//!   all voters, as do the gaps in service that `RaftLeaderUnstable` reports.
+//! - `RaftClientsUnserved` judges a group by its requests on the nodes that have promoted it. The
+//!   others count in the remainder. So it pages if the few requests to one node fail while another
+//!   serves many.
+//! - If a node dies while Prometheus evaluates a rule, `RaftClusterDown` may page falsely for one
+//!   of its promoted groups.
+//! - Except with `raft`, a replica that is removed without being told pages for its lost quorum
+//!   until it is unregistered, because no leader counts it.
+//! - With `raft`, a follower that is left alone pages two election timeouts after its first
+//!   campaign. A leader that is cut off cannot tell that from the loss of its peers, so it pages if
+//!   they take much longer than it does to notice.
+//!
+//! ## With only the worst groups exported
+//!
+//! An alert on a counter or a histogram fires later in Prometheus than with a full export, because
+//! Prometheus sees only what the group records after the handover. An alert for the remainder means
+//! that more groups are failing than are selected, or that a busy group is still in its handover.
+//! The diagnosis covers only selected replicas.
+//!
+//! Each node selects its own groups, so a remainder cannot show whether a group has a leader
+//! elsewhere. A troubled group therefore always exports `raft_serving`,
+//! `raft_quorum_absent_seconds`, `raft_isr_size` and `raft_failed`. A node that is cut off then
+//! only warns, and `RaftNoQuorum` names each group that has no leader. While a node is down, this
+//! adds four series for each of its groups.
+//!
+//! `RaftNoQuorum`, `RaftNoLeader`, `RaftLeaderIsolated` and `RaftCommitsStalled` do not fire for
+//! the remainder itself. If you record only [`RaftMetrics`], without an adapter, the last three
+//! can, but they miss most faults of a single group.
 
 pub(crate) mod clients;
 mod condition;

@@ -47,6 +47,17 @@
 //! Those for elections, membership changes, snapshots,
 //! truncations and purges lock and allocate. A probe
 //! that is [`off`](Probe::off) costs one branch per hook.
+//!
+//! # Types and limits
+//!
+//! With the type configuration `C`, an application stores a `Probe<C>` and a `ProbedRaft<C,
+//! Plain>`. openraft's own handle is a `Raft<C>`. A type that implements [`Contents`] takes the
+//! place of [`Plain`]. The handles for clients are those of [`consensus`](crate::consensus), whose
+//! limits apply here too.
+//!
+//! The probe notices a stalled executor through a task, which runs from the first vote or append
+//! on. It wakes every 100 ms on a leader that is busy or has just stalled, and otherwise every
+//! second. Up to that much of a stall counts as a peer's round trip.
 
 #[macro_use]
 mod methods;

@@ -51,6 +51,27 @@
 //! truncations and purges lock and allocate. An
 //! append-entries stream allocates when it is opened. A probe
 //! that is [`off`](Probe::off) costs one branch per hook.
+//!
+//! # Types and limits
+//!
+//! With the type configuration `C` and the state machine `M`, an application stores a `Probe<C>`
+//! and a `ProbedRaft<C, M>`. openraft's own handle is a `Raft<C, ProbedStateMachine<C, M, Plain>>`.
+//! A type that implements [`Contents`] takes the place of [`Plain`]. The handles for clients are
+//! those of [`consensus`](crate::consensus), whose limits apply here too.
+//!
+//! - The probe notices a stalled executor through a task, which runs from the first vote or append
+//!   on, or with 0.10.2 from [`Probe::follow`] on. It wakes every 100 ms on a leader that is busy
+//!   or has just stalled, and otherwise every second. Up to that much of a stall counts as a peer's
+//!   round trip.
+//! - Each request in a stream counts as one RPC. A node that asks for pre-votes is shown as a
+//!   candidate without a leader.
+//! - The wrapped state machine does not implement `SnapshotReceiverFactory` of `openraft-legacy`.
+//! - The core of 0.10.2 sleeps while its node is idle or cut off. For `raft_loop_silence_seconds`,
+//!   it counts as running whenever the probe's task runs while the node is not calling its log,
+//!   applying entries or creating a network client.
+//! - On a multi-threaded runtime, that core can therefore look idle while it is blocked in a
+//!   callback such as that of `with_raft_state`, in a log reader, or in its log while the probe is
+//!   paused. Its peers still report it, but the diagnosis may name its network.
 
 mod contents;
 #[path = "../openraft_common/per_version/follow.rs"]

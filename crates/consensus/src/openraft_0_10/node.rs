@@ -26,6 +26,20 @@ use tachometer_catalogue::raft::SnapshotTrigger;
 ///
 /// Use it in place of the `Raft`, whose other methods are available through `Deref`. `M` is the
 /// application's state machine.
+///
+/// # Calls that bypass the wrapper
+///
+/// Those other methods bypass the wrapper, and so does a function that takes a `&Raft`. Such a
+/// write is counted only if it succeeds, and is timed from its append until its apply. Such a read
+/// is not counted, so report it with [`Probe::reads`](super::Probe::reads).
+///
+/// openraft does not tell whether a cancelled write was applied. If some writes bypass the wrapper
+/// and others are cancelled, the successes after an election or a pause can be off by as many as
+/// were cancelled. The probe warns once it has counted such a mix. Send all writes one way, or use
+/// [`Probe::writes`](super::Probe::writes).
+///
+/// If two probes in one scope follow one node, send writes through the wrapper of the probe that
+/// wraps the storage. Those through the other count twice.
 pub struct ProbedRaft<C: RaftTypeConfig, M: RaftStateMachine<C>, K: Contents<C> = super::Plain> {
     pub(super) raft: Raft<C, ProbedStateMachine<C, M, K>>,
     /// `None` if the probe is off.

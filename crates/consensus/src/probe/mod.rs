@@ -53,10 +53,26 @@ impl Probe {
     /// Makes a busy node cheaper, by estimating the ordinary values in its histograms from a sample. This
     /// applies to all clones of the probe, and to the handles that it has returned.
     ///
-    /// From about 300 operations of one kind per second on, their durations are recorded in short windows
-    /// at irregular intervals, and weighted. Counters, gauges and the counts of histograms stay exact. So
-    /// does any duration that is over both 1 ms and four times the recent median. After a failure, or a
-    /// duration of 50 ms or more, everything is recorded until a whole snapshot interval has been calm.
+    /// From about 300 operations of one kind per second on, the probe follows them fully only in
+    /// short windows at irregular intervals. The windows cover an eighth of the time at that rate,
+    /// and as little as 3 % at high rates. Between them, the probe still reads the clock, but only
+    /// counts an operation whose duration is ordinary, in a coarse bucket. Operations that end
+    /// within the same millisecond can count as one towards the rate.
+    ///
+    /// - Counts, indexes, outcomes and operations in progress are exact in each snapshot. With
+    ///   openraft, the handles that count append-entries requests change only then.
+    /// - The count of a histogram is exact, but operations that end while a snapshot is taken can
+    ///   appear only in the next. Two histograms can therefore be out of order.
+    /// - A slow operation is recorded exactly, and a slow write is listed with its stages. This
+    ///   applies from about a fifth above the highest recent 98th percentile on, and always beyond
+    ///   both 1 ms and four times the recent median.
+    /// - Ordinary durations, their sums and batch sizes are rounded by up to 3.2 %. Their stages
+    ///   are estimates, for which a second has as few as 30 windows.
+    ///   `raft_estimated_observations_total` counts the estimated values.
+    /// - Requests that exceed the expected latency are counted exactly. If that latency is so low
+    ///   that it is an ordinary duration, they are rounded too, and not listed.
+    /// - After a failure, or a duration of 50 ms or more, everything is recorded until a whole
+    ///   snapshot interval has been calm.
     pub fn sampled_timing(self) -> Probe {
         self.shared.replica.sample_timing();
         self
@@ -78,6 +94,9 @@ impl Probe {
     }
 
     /// Returns a handle that reports how the application answers its clients.
+    ///
+    /// After [`unregister`](Self::unregister), it records nothing, so take that of the next probe.
+    /// Until then, the health report lists the node as unchecked.
     pub fn requests(&self) -> Requests {
         self.shared.replica.requests()
     }

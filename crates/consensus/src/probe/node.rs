@@ -43,6 +43,9 @@ impl Reading {
 ///
 /// Log indexes start at 1, and an index of 0 means that there is no such entry. The node counts as
 /// stopped when this is dropped.
+///
+/// If a library calls your storage, as a vendored openraft does, share the node with the storage in
+/// an `Arc<Mutex<Node>>`, and lock it for each call.
 #[repr(C)]
 pub struct Node {
     timeline: Arc<Timeline>,
@@ -611,6 +614,10 @@ impl Node {
     /// Reports a request that `peer` must answer, with `bytes` of entries. A heartbeat is an
     /// [`Rpc::AppendEntries`]. The peer is silent from now until it answers. Peers that are not
     /// [members](Self::set_members) are ignored, here and in the other calls.
+    ///
+    /// No peer is judged without [`set_members`](Self::set_members) and
+    /// [`set_role`](Self::set_role), or before the first [`answered`](Self::answered) or
+    /// [`set_peer_timeout`](Self::set_peer_timeout).
     #[inline(always)]
     pub fn sent(&mut self, peer: u64, rpc: Rpc, bytes: u64) -> Request {
         let sent_at = self.now();
@@ -836,6 +843,10 @@ impl Node {
 
     /// Reports that the loop begins to write the entries at `indexes` to its log, and that they have
     /// `bytes` in all, or 0 if that is unknown. They replace any entries from their first index on.
+    ///
+    /// If one sync writes the entries of many groups, call this on each of their nodes before the
+    /// write. After the sync, call [`append_ended`](Self::append_ended) on all of them before you
+    /// apply anything.
     #[inline]
     pub fn append_began(&mut self, indexes: Range<u64>, bytes: u64) {
         if let Some(now) = self.push_append(indexes, bytes) {

@@ -63,6 +63,34 @@
 //! For a `Ready` with both new and committed entries, `advance_append` and `advance_append_async` end
 //! the append and begin the apply. `advance` ends both at once. Unless the loop marks where it does
 //! which, that time counts for both, or for neither if it is over 50 ms.
+//!
+//! A loop that applies entries before `advance_append` must therefore call
+//! [`ProbedNode::appending`] and [`ProbedNode::applying`].
+//!
+//! # One sync for many groups
+//!
+//! If a loop writes the entries of many Raft groups with one sync, each of them waits for the whole
+//! sync. Place the calls like this:
+//!
+//! 1. For each group, take its `Ready`, call `appending()`, and add its entries to the batch.
+//! 2. Write and sync the batch.
+//! 3. For each group, call `advance_append`. Finish this for all groups before the next step, or
+//!    one group's apply counts as another's append.
+//! 4. For each group, call `applying()`, apply its entries, and call `advance_apply`.
+//!
+//! # Types and limits
+//!
+//! An application stores the [`Probe`], and a [`ProbedNode<S>`] in place of its
+//! `RawNode<S>`. The handles for clients are those of [`consensus`](crate::consensus), whose limits
+//! apply here too.
+//!
+//! - If `tick` goes through the wrapper and `step` does not, the leader seems to get no responses,
+//!   and pages.
+//! - Proposals that are less than 10 µs apart are timed together.
+//! - A call that reads entries for over 1 ms counts as a wait for the log. An apply of over 20 ms,
+//!   during which the loop handles nothing, counts as the cause of a late commit.
+//! - A round trip excludes the last append or apply of 50 ms or more, but up to two tick intervals
+//!   of any other stall remain in it.
 
 mod election;
 mod node;

@@ -52,6 +52,31 @@ const TRAILING_COMMITS: u64 = 64;
 ///
 /// Within an epoch, the calls take no lock and do not allocate, once the thread has recorded each series.
 /// Ticks and the calls that begin or fail a view visit each validator.
+///
+/// # When a commit is overdue
+///
+/// A commit is overdue after 7 s, or 3 s after the view's timeout if that is later. A node has a
+/// minute for its first, unless it sees the others wait for a quorum after view 1. Failed views
+/// extend the time while their leaders have at most a third of the power: up to 16 views and 6 for
+/// one leader, or 4 if no quorum is seen to skip them.
+///
+/// # What counts as a miss
+///
+/// This node's own vote is due in each view that it skips, or that had a block or a commit and did
+/// not fail. Another's counts as missed only in a view whose votes came to this node, and a
+/// proposal only while this node hears the others. A vote has until the end of the next view and at
+/// least a second to arrive, but at most 96 views. Missing from a certificate counts for nothing. A
+/// vote to skip a view that fails is a miss only from the third leader in a row, because a leader
+/// can withhold its proposal.
+///
+/// A validator is behind if it lacks more than 5 of the blocks that a visible peer had 20 s ago.
+/// One that syncs pages after five blocks beyond its last view's timeout. One that has just started
+/// has a minute, unless it is behind. One that keeps restarting without a commit pages too, as does
+/// one that is gone from its scrape target.
+///
+/// A write holds the node up if it takes over a fifth of the shortest timeout since the last
+/// commit, and an execution if it takes over half, but never within 100 and 250 ms. A shorter one
+/// does not count as slow, and is not given as a cause.
 pub struct Validator {
     name: String,
     node: Node,
@@ -345,6 +370,8 @@ impl Validator {
     }
 
     /// Ends the node's series, so that it leaves its process without an alert.
+    ///
+    /// To go on following the chain after leaving the set of validators, register anew.
     pub fn unregister(self) {
         self.probe.unregister();
         self.consensus.unregister();
