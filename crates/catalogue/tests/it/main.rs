@@ -11,6 +11,7 @@ mod event_store;
 mod giving_way;
 mod handles;
 mod inventory;
+mod paging;
 mod prefixes;
 mod roles;
 mod units;
