@@ -104,8 +104,11 @@
 //!   serves many.
 //! - If a node dies while Prometheus evaluates a rule, `RaftClusterDown` may page falsely for one
 //!   of its promoted groups.
-//! - Except with `raft`, a replica that is removed without being told pages for its lost quorum
-//!   until it is unregistered, because no leader counts it.
+//! - A replica that is removed without being told pages for its lost quorum, unless its leader
+//!   hears it ask for votes. That needs the adapter for `raft`, and a leader that the replica knows
+//!   as a voter.
+//! - For a few election timeouts after a removal, a leader may count a former member that does not
+//!   expect it. `RaftGroupsUnserved` can meanwhile miss as many groups of that node.
 //! - With `raft`, a follower that is left alone pages two election timeouts after its first
 //!   campaign. A leader that is cut off cannot tell that from the loss of its peers, so it pages if
 //!   they take much longer than it does to notice.
