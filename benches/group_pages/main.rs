@@ -4,13 +4,17 @@
 //! Each fault has three processes and a Prometheus of its own, with the files of `tacho generate prometheus`.
 //! So does each kind of routine work, which must neither page nor blame a node that runs.
 //! All run side by side, for four minutes. The times follow from intervals and timeouts, so a debug build will do.
+//!
+//! `cargo bench --bench group_pages -- cost GROUPS` measures the [cost] of monitoring the same nodes.
 
+mod cost;
 mod node;
+mod process;
 
+use process::Process;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::{BufRead as _, BufReader, Write as _};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 use test_support::http::client::Client;
 use test_support::prometheus::server::query;
@@ -85,22 +89,6 @@ fn group_name(group: usize) -> String {
     format!("orders/{group}")
 }
 
-/// The process of a node, which is killed on drop.
-struct Process(Child);
-
-impl Process {
-    fn tell(&mut self, line: &str) -> Result {
-        Ok(writeln!(self.0.stdin.as_mut().ok_or("no input")?, "{line}")?)
-    }
-}
-
-impl Drop for Process {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
-
 /// The alerts of one name and severity that have fired.
 struct Fired {
     /// When the first did.
@@ -134,22 +122,11 @@ fn start_prometheus(tacho: &str, targets: &[String]) -> Server {
 
 impl Scenario {
     fn start(fault: Fault, tacho: &str) -> Result<Scenario> {
-        let (mut nodes, mut peers, mut targets) = (Vec::new(), Vec::new(), Vec::new());
-        for id in ["1", "2", "3"] {
-            let mut command = Command::new(std::env::current_exe()?);
-            command.args(["node", id, &fault.election_ticks().to_string()]);
-            command.stdin(Stdio::piped()).stdout(Stdio::piped());
-            let mut node = Process(command.spawn()?);
-            let mut line = String::new();
-            BufReader::new(node.0.stdout.take().ok_or("no output")?).read_line(&mut line)?;
-            let (peer, target) = line.trim().split_once(' ').ok_or("a node did not start")?;
-            peers.push(peer.to_owned());
-            targets.push(format!("--target={target}"));
-            nodes.push(node);
-        }
-        for node in &mut nodes {
-            node.tell(&peers.join(" "))?;
-        }
+        // Only Prometheus evaluates rules.
+        let nodes =
+            process::start_three(fault.election_ticks(), GROUPS, "history.enabled = false")?;
+        let targets =
+            Vec::from_iter(nodes.iter().map(|node| format!("--target={}", node.listener)));
         let prometheus = start_prometheus(tacho, &targets);
         Ok(Scenario { fault, nodes, prometheus, fired: BTreeMap::new(), blamed: BTreeSet::new() })
     }
@@ -255,7 +232,7 @@ fn measure(tacho: &str) -> Result {
     println!("no alert in {HEALTHY_FOR:?} without a fault");
     for Scenario { fault, nodes, .. } in &mut scenarios {
         for id in fault.nodes() {
-            nodes[id - 1].tell(&(*fault as usize).to_string())?;
+            nodes[id - 1].begin(*fault)?;
         }
     }
     watch(&mut scenarios, FAULTY_FOR, tacho)?;
@@ -272,7 +249,10 @@ fn main() -> Result {
     let arguments = Vec::from_iter(std::env::args().skip(1).filter(|word| word != "--bench"));
     match &arguments[..] {
         [tacho] => measure(tacho),
-        [mode, id, ticks] if mode == "node" => node::run(id.parse()?, ticks.parse()?),
-        _ => Err("usage: cargo bench --bench group_pages -- /path/to/tacho".into()),
+        [mode, groups] if mode == "cost" => cost::measure(groups.parse()?),
+        [mode, id, ticks, groups, settings] if mode == "node" => {
+            node::run(id.parse()?, ticks.parse()?, groups.parse()?, settings)
+        }
+        _ => Err("usage: cargo bench --bench group_pages -- /path/to/tacho | cost GROUPS".into()),
     }
 }

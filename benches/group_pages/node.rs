@@ -1,6 +1,7 @@
 //! One of three processes, each with a replica of every group. Logs are in memory, and messages go over UDP.
 //!
 //! It prints its two addresses. Then it reads a line with those of all nodes, and a line for each fault.
+//! For the line [`USAGE`], it prints what monitoring has taken so far.
 
 use crate::{BUSY_GROUPS, FAULTY_GROUP, Fault, GROUPS, Result, group_name};
 use protobuf::Message as _;
@@ -14,11 +15,15 @@ use std::time::{Duration, Instant};
 use tachometer::facade::consensus::{Groups, PendingRequest, Reply, Requests};
 use tachometer::facade::raft::{Probe, ProbedNode};
 use tachometer::{Monitor, Registry};
+use test_support::process::{cpu_time, resident_bytes, thread_time};
 
 pub const TICK: Duration = Duration::from_millis(200);
 pub const ELECTION_TICKS: usize = 15;
 /// TiKV's election timeout.
 pub const SLOW_ELECTION_TICKS: usize = 50;
+/// Asks for the bytes that have become resident since the `RawNode`s were made, and for the CPU seconds of all
+/// threads but the Raft loop.
+pub const USAGE: &str = "usage";
 const HEARTBEAT_TICKS: usize = 5;
 const CLIENT_TIMEOUT: Duration = Duration::from_secs(5);
 const MAX_DATAGRAM_BYTES: usize = 65_507;
@@ -43,19 +48,23 @@ struct Replica {
     is_removing: bool,
 }
 
+fn raw_node(id: u64, election_tick: usize) -> Result<RawNode<MemStorage>> {
+    let config = Config {
+        election_tick,
+        heartbeat_tick: HEARTBEAT_TICKS,
+        check_quorum: true,
+        pre_vote: true,
+        ..Config::new(id)
+    };
+    let storage = MemStorage::new_with_conf_state((1..=3, []));
+    Ok(RawNode::new(&config, storage, &slog::Logger::root(slog::Discard, slog::o!()))?)
+}
+
 impl Replica {
-    fn start(groups: &Groups, group: usize, id: u64, election_tick: usize) -> Result<Replica> {
-        let config = Config {
-            election_tick,
-            heartbeat_tick: HEARTBEAT_TICKS,
-            check_quorum: true,
-            pre_vote: true,
-            ..Config::new(id)
-        };
-        let storage = MemStorage::new_with_conf_state((1..=3, []));
-        let logger = slog::Logger::root(slog::Discard, slog::o!());
+    fn start(groups: &Groups, group: usize, node: RawNode<MemStorage>) -> Result<Replica> {
+        let id = node.raft.id;
         let probe = Probe::register(&groups.group(group_name(group)))?.always_ticks();
-        let mut node = probe.follow(RawNode::new(&config, storage, &logger)?);
+        let mut node = probe.follow(node);
         // Node 3 leads no busy group, so that cutting it off fails no write.
         let leaders = if group < BUSY_GROUPS { 2 } else { 3 };
         if group as u64 % leaders + 1 == id {
@@ -150,8 +159,8 @@ struct Host {
 }
 
 impl Host {
-    fn start_group(&mut self, group: usize) -> Result {
-        let replica = Replica::start(&self.groups, group, self.id, self.election_ticks)?;
+    fn start_group(&mut self, group: usize, node: RawNode<MemStorage>) -> Result {
+        let replica = Replica::start(&self.groups, group, node)?;
         self.replicas.insert(group, replica);
         Ok(())
     }
@@ -171,7 +180,7 @@ impl Host {
                 drop(node);
                 probe.unregister();
             }
-            self.start_group(GROUPS + replaced)?;
+            self.start_group(GROUPS + replaced, raw_node(self.id, self.election_ticks)?)?;
             self.churn = Some((began, replaced + 1));
         }
         Ok(())
@@ -184,6 +193,9 @@ impl Host {
             datagram.extend(u16::try_from(group)?.to_le_bytes());
             datagram.extend(u16::try_from(bytes.len())?.to_le_bytes());
             datagram.extend(bytes);
+            if datagram.len() > MAX_DATAGRAM_BYTES / 2 {
+                self.send()?;
+            }
         }
         Ok(())
     }
@@ -241,10 +253,14 @@ impl Host {
     }
 }
 
-/// Runs until its input ends.
-pub fn run(id: u64, election_ticks: usize) -> Result {
-    // Only Prometheus evaluates rules.
-    let (config, shared) = tachometer::config::Config::parse_all("history.enabled = false")?;
+/// Runs with the configuration `settings` until its input ends.
+pub fn run(id: u64, election_ticks: usize, groups: usize, settings: &str) -> Result {
+    let mut nodes = Vec::new();
+    for _ in 0..groups {
+        nodes.push(raw_node(id, election_ticks)?);
+    }
+    let resident_before = resident_bytes();
+    let (config, shared) = tachometer::config::Config::parse_all(settings)?;
     let monitor = Monitor::builder().config(config, shared).listen("127.0.0.1:0").start()?;
     let socket = UdpSocket::bind("127.0.0.1:0")?;
     let listener = monitor.listener().ok_or("there is no listener")?;
@@ -265,12 +281,17 @@ pub fn run(id: u64, election_ticks: usize) -> Result {
     for address in lines.recv()??.split(' ') {
         host.peers.push(address.parse()?);
     }
-    for group in 0..GROUPS {
-        host.start_group(group)?;
+    for (group, node) in nodes.into_iter().enumerate() {
+        host.start_group(group, node)?;
     }
     let mut buffer = vec![0; MAX_DATAGRAM_BYTES];
     loop {
         match lines.try_recv() {
+            Ok(Ok(line)) if line == USAGE => {
+                let loop_time = thread_time();
+                let seconds = (cpu_time() - loop_time).as_secs_f64();
+                println!("{} {seconds}", resident_bytes().saturating_sub(resident_before));
+            }
             Ok(line) => host.begin(Fault::ALL[line?.parse::<usize>()?])?,
             Err(TryRecvError::Empty) => {}
             Err(TryRecvError::Disconnected) => return Ok(()),

@@ -12,7 +12,7 @@ use tachometer::rules::AlertState;
 use tachometer::{Engine, ManualClock, Monitor, Registry};
 use test_support::http::client::Client;
 use test_support::loopback::NEVER;
-use test_support::process::cpu_time;
+use test_support::process::{cpu_time, thread_time};
 
 /// The name of each phase, and its length in seconds.
 const PHASES: [(&str, u32); 3] = [("start", 70), ("health", 30), ("incident", 60)];
@@ -72,13 +72,6 @@ fn resident_bytes() -> Result<f64> {
     let status = std::fs::read_to_string("/proc/self/status")?;
     let value = status.lines().find_map(|line| line.strip_prefix("VmRSS:")?.strip_suffix("kB"));
     Ok(value.ok_or("/proc/self/status has no VmRSS")?.trim().parse::<f64>()? * 1024.0)
-}
-
-fn thread_time() -> Duration {
-    let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
-    // SAFETY: `time` is valid for writing.
-    unsafe { libc::clock_gettime(libc::CLOCK_THREAD_CPUTIME_ID, &raw mut time) };
-    Duration::new(time.tv_sec as u64, time.tv_nsec as u32)
 }
 
 /// Returns the time that the evaluations of the rules have taken, including the diagnosis.

@@ -151,8 +151,17 @@ pub fn wait_until_blocked(thread: libc::pid_t) {
 
 /// Returns the CPU time that this process has used.
 pub fn cpu_time() -> Duration {
+    read_clock(libc::CLOCK_PROCESS_CPUTIME_ID)
+}
+
+/// Returns the CPU time that the calling thread has used.
+pub fn thread_time() -> Duration {
+    read_clock(libc::CLOCK_THREAD_CPUTIME_ID)
+}
+
+fn read_clock(id: libc::clockid_t) -> Duration {
     let mut clock = libc::timespec { tv_sec: 0, tv_nsec: 0 };
     // SAFETY: `clock` is valid for writes.
-    assert_eq!(unsafe { libc::clock_gettime(libc::CLOCK_PROCESS_CPUTIME_ID, &mut clock) }, 0);
+    assert_eq!(unsafe { libc::clock_gettime(id, &mut clock) }, 0);
     Duration::new(clock.tv_sec as u64, clock.tv_nsec as u32)
 }
