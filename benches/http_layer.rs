@@ -16,6 +16,7 @@ use std::task::{Context, Poll, Waker, ready};
 use std::time::{Duration, Instant};
 use tachometer::{Engine, Registry, facade::tower::HttpLayer};
 use test_support::counting::{CountingAllocator, allocations};
+use test_support::process::thread_time;
 use tower::layer::{layer_fn, util::Identity};
 use tower::{Layer as _, Service};
 
@@ -142,16 +143,6 @@ fn in_axum(add_layer: impl FnOnce(Router) -> Router) -> Step {
 
 /// One thread's cases. The first is the baseline.
 type Cases = Vec<(&'static str, Step)>;
-
-fn thread_time() -> Duration {
-    let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
-    // SAFETY: writes only to `time`.
-    #[allow(unsafe_code)]
-    unsafe {
-        libc::clock_gettime(libc::CLOCK_THREAD_CPUTIME_ID, &mut time)
-    };
-    Duration::new(time.tv_sec as u64, time.tv_nsec as u32)
-}
 
 /// Returns when the burst began, and the nanoseconds of a step unless the thread was paused.
 fn burst(step: &mut Step) -> (Instant, Option<f64>) {
