@@ -152,10 +152,11 @@ impl Engine {
     /// exiting without running destructors, for example with [`std::process::exit`].
     ///
     /// Histories are written and synced. Rules are evaluated, their state is saved, and their
-    /// notifications are sent. Push targets receive their queued data. Returns `true` if all of
-    /// this succeeded within `timeout`, and no push or notification was ever dropped or refused.
-    /// Unfinished work continues until the process exits. An engine that was inherited through
-    /// `fork` delivers nothing, and returns `false`.
+    /// notifications are sent. Push targets receive their queued data. Sources stop polling, and
+    /// the commands that they are running are killed. Returns `true` if all of this succeeded
+    /// within `timeout`, and no push or notification was ever dropped or refused. Unfinished work
+    /// continues until the process exits. An engine that was inherited through `fork` delivers
+    /// nothing, and returns `false`.
     ///
     /// Without this call, such an exit loses the updates since the last snapshot and any data
     /// queued in memory. The call is not needed if destructors run, as they do at the end of

@@ -29,6 +29,11 @@ use tachometer_kernel::record;
 /// make a snapshot incomplete. If a group is leaked with `std::mem::forget`, every later snapshot
 /// is incomplete. A group cannot be sent to another thread.
 ///
+/// A group that opens while a snapshot is being taken holds its updates back until it closes. If it
+/// holds back more than about 3,500 values or 1,700 separate updates, its thread gets a buffer of
+/// 11 MiB, of which only the used pages take memory. The buffer is freed after 16 snapshots without
+/// such a group.
+///
 /// ```
 /// use tachometer::{Counter, Histogram, group};
 /// static BATCHES: Counter = Counter::new("batches_total", "Batches appended.");
@@ -44,7 +49,38 @@ pub struct Group {
     pub(super) inner: record::Group,
 }
 
-/// Opens a group on the calling thread.
+/// Opens a group of updates on the calling thread, which lasts until the result is dropped.
+///
+/// A [complete](crate::Snapshot::is_complete) snapshot contains all of the thread's updates in the
+/// group or none of them, whichever handles they go through. That covers counters, histograms,
+/// up-down counters, gauges and state sets, but not summaries or peak gauges. A group is neither a
+/// lock nor a transaction: other threads keep recording, and nothing is rolled back.
+///
+/// A snapshot waits for open groups, so do not block in one. [`Group`] has the rules for nesting,
+/// gauges and messages to other threads.
+///
+/// ```
+/// use tachometer::{Engine, Registry};
+/// let registry = Registry::new();
+/// let batches = registry.counter("batches_total", "Batches written.")?;
+/// let entries = registry.counter("entries_total", "Entries written.")?;
+/// let engine = Engine::builder().registry(&registry).start()?;
+///
+/// let writer = std::thread::spawn(move || {
+///     for _ in 0..1_000 {
+///         let _group = tachometer::group(); // `let _ =` would close it at once
+///         batches.inc();
+///         entries.add(32);
+///     }
+/// });
+/// let snapshot = engine.refresh(); // while the writer may still be running
+/// if snapshot.is_complete() {
+///     assert_eq!(snapshot.counter("entries_total")?, 32 * snapshot.counter("batches_total")?);
+/// }
+/// writer.join().unwrap();
+/// assert_eq!(engine.refresh().counter("entries_total")?, 32_000);
+/// # Ok::<(), tachometer::Error>(())
+/// ```
 #[inline(always)]
 pub fn group() -> Group {
     Group { inner: record::Group::open() }

@@ -85,7 +85,40 @@ use tachometer_kernel::sync::reentrancy::Busy;
 use tachometer_model::definition::DefinitionExt as _;
 use tachometer_model::labels::Labels;
 
-/// A namespace of metrics. Clones refer to the same registry.
+/// A namespace of metrics, of which an [`Engine`](crate::Engine) takes snapshots.
+///
+/// Most programs use only [`Registry::global`]: `static` handles register there, and an engine
+/// reads it by default. [`Registry::new`] creates a separate registry, for a test or a tenant. Its
+/// metrics are exported only by an engine that is [given that
+/// registry](crate::EngineBuilder::registry). A registry has at most one running engine, and
+/// recording needs none.
+///
+/// [`Registry::counter`] and the methods like it register a metric with a name and a help text, and
+/// return its handle. [`Registry::metric`] can also set a unit, labels and other options.
+/// Registering locks and allocates, so keep the handle. Registering the same definition with the
+/// same labels again returns the same series, and giving a name a second definition is an error.
+/// Dropping a handle does not remove its series.
+///
+/// Clones refer to the same registry. So does a [scope](Registry::scope), which adds labels to the
+/// series that are registered through it, and can [remove them](Registry::unregister) together.
+///
+/// ```
+/// use tachometer::{Engine, Registry};
+/// let registry = Registry::new();
+/// let engine = Engine::builder().registry(&registry).start()?;
+///
+/// registry.counter("starts_total", "Starts.")?.inc();
+/// registry.counter("starts_total", "Starts.")?.inc(); // the same series
+/// assert!(registry.gauge("starts_total", "Starts.").is_err());
+///
+/// let mail = registry.scope([("queue", "mail")])?;
+/// mail.counter("jobs_total", "Jobs done.")?.add(3);
+///
+/// let snapshot = engine.refresh();
+/// assert_eq!(snapshot.counter("starts_total")?, 2);
+/// assert_eq!(snapshot.counter_with("jobs_total", &[("queue", "mail")])?, 3);
+/// # Ok::<(), tachometer::Error>(())
+/// ```
 #[derive(Clone)]
 pub struct Registry {
     pub(crate) inner: Arc<RegistryInner>,

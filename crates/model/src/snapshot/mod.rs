@@ -37,12 +37,60 @@ use std::time::Duration;
 /// registered.
 pub const REJECTED_RECORDS: &str = "tachometer_rejected_records_total";
 
-/// The values of all metrics at one moment.
+/// An immutable copy of every series in a registry. Its counters and histograms are cumulative.
 ///
-/// A snapshot contains every update that happened before the call that took it, for example a call
-/// to `Engine::refresh`. If it [is complete](Snapshot::is_complete), it is also causally
-/// consistent: if it contains an update, it also contains every update that happened before that
-/// one. This guarantee also covers gauges, except those that are read from a callback.
+/// `Engine::refresh` takes a snapshot, and `Engine::snapshot` returns the latest one.
+///
+/// ```
+/// use tachometer::{Engine, Registry};
+/// let registry = Registry::new();
+/// let jobs = registry.counter("jobs_total", "Jobs done.")?;
+/// let engine = Engine::builder().registry(&registry).start()?;
+///
+/// jobs.add(3);
+/// let earlier = engine.refresh();
+/// jobs.add(2);
+/// let later = engine.refresh();
+/// assert_eq!(earlier.counter("jobs_total")?, 3);
+/// assert_eq!(later.counter("jobs_total")?, 5);
+/// assert_eq!(later.since(&earlier).counter("jobs_total")?, 2);
+/// # Ok::<(), tachometer::Error>(())
+/// ```
+///
+/// # Consistency
+///
+/// A snapshot contains every update that finished before it was requested, and counts none twice.
+/// If it [is complete](Snapshot::is_complete), the following also holds for its counters and
+/// histograms (of integers or floats), up-down counters, gauges and state sets:
+///
+/// - It contains each thread's updates up to some point in that thread's execution, and none after
+///   it.
+/// - If one update happens before another, for example through a channel or a mutex, it does not
+///   contain the later update without the earlier one.
+/// - It contains all updates of a `Group` or none. A histogram's count, sum and buckets describe
+///   the same observations.
+///
+/// A snapshot does not correspond to one instant. Of two concurrent updates on different threads,
+/// it may contain either, both or neither. A gauge that is created while a snapshot is taken is
+/// left to the next snapshot if its value in this one would be zero.
+///
+/// # Exceptions
+///
+/// - An incomplete snapshot may have part of an unfinished update or group, so the three points
+///   above do not hold for it.
+/// - If a thread sends a message inside a group, and [`Snapshot::deferred_groups`] is not 0, the
+///   snapshot can contain the receiver's updates without the sender's group.
+/// - Callback gauges, peak gauges, and the engine's own overflow and loss counters are read after
+///   the other series, so they can be newer.
+/// - Summaries, and values from a source, a custom collector, an included registry or a
+///   `before_snapshots` callback, are read before the other series, so they can be older. That
+///   includes the gauges of `Operations`.
+/// - A series of a `prometheus` package that was created when the process was short of slots can
+///   disagree with the other series.
+/// - If a `Family` of up-down counters is full, an increment and its decrement can be in different
+///   series.
+/// - If the system has no memory for a histogram's buckets, the observation is lost and counted in
+///   `tachometer_lost_records_total`.
 #[derive(Debug)]
 pub struct Snapshot {
     header: Header,
