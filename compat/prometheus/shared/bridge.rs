@@ -41,6 +41,32 @@ impl Registry {
     ///
     /// `target` keeps this registry alive. Calling this again with the same target does nothing.
     /// The original crate does not have this method.
+    ///
+    /// # Corner cases
+    ///
+    /// - Values that were observed before the engine started, or before their series was first
+    ///   registered, are known only by their buckets. If a time range contains such values, its
+    ///   quantiles are estimated from the bounds. While an engine runs, a `LocalHistogram` also
+    ///   counts its values in HDR buckets, in a map that grows with the number of buckets in use.
+    /// - A snapshot detects `reset` on a counter only if the value is lower than before. The same
+    ///   holds for a vector that is reset and refilled before the next snapshot. A program that
+    ///   calls `reset` and then `inc_by(total)` to copy a total therefore gets the right rate,
+    ///   unless a snapshot falls between the two calls.
+    /// - A metric that is unregistered and registered again continues from its last value. A vector
+    ///   that was reset and refilled in the meantime counts from its first snapshot instead, so a
+    ///   `Delta` that spans both registrations includes only the increase since then.
+    /// - If an `IntCounter` and a `Counter` share a name, both become float counters as soon as
+    ///   each has a series. The history omits the integer counter's increase in the interval of
+    ///   that change.
+    /// - A counter that shares its name with a `tachometer::Counter` is truncated to an integer,
+    ///   with a warning if it is collected.
+    /// - A histogram that shares its name with one from tachometer's own API but has different
+    ///   buckets is read like a custom collector, and converted to those buckets.
+    /// - An untyped metric of a custom collector becomes a gauge. If the collector blocks, the log
+    ///   and health name its first metric.
+    /// - If a custom collector is unregistered and registered again, its series count as new ones,
+    ///   because the engine cannot tell whether it reads the same totals as before. A series that
+    ///   it omits from up to 240 snapshots continues, unless its value has fallen.
     pub fn include_in(&self, target: &tachometer_engine::Registry) {
         let new_bridge = || Bridge { source: self.clone(), add_target_once: Once::new() };
         // The target owns the bridge, and keeps one bridge per included registry.

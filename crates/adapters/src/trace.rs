@@ -11,6 +11,9 @@ use tachometer_engine::adapter::{TraceIds, set_trace_source};
 /// to the packages that replace the `prometheus` crate. It does not affect summaries, the values
 /// that a `LocalHistogram` buffers, or tachometer's own handles.
 ///
+/// A timer takes the span that is current when it stops. That includes the timer of
+/// `LocalHistogram::start_timer`.
+///
 /// `current` is called on the recording thread for each value, so it should be fast. After a
 /// thread's first value, recording takes no lock and does not allocate unless `current` does.
 ///

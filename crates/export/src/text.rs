@@ -19,6 +19,9 @@ use tachometer_engine::{Definition, Snapshot};
 ///
 /// Reuse the encoder: it caches what it has rendered, and does not allocate once the cache is warm.
 ///
+/// A histogram `x_count`, `x_sum` or `x_bucket` beside a histogram `x` has no `# HELP` and `# TYPE`
+/// lines.
+///
 /// ```
 /// use std::time::Duration;
 /// use tachometer::{Engine, ManualClock, Registry, TextEncoder};

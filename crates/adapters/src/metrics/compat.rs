@@ -35,6 +35,15 @@ use tachometer_engine::{Error, Registry, SummarySettings, Unit};
 /// `exported_quantile`. Summaries are recorded in atomics that all threads share, so they are
 /// slower than histograms. A snapshot also does not read summaries at the same instant as the other
 /// metrics.
+///
+/// These differences from the exporter remain:
+///
+/// - Quantiles are within 0.4 % at the default precision. The window advances with the engine's
+///   snapshots.
+/// - A histogram with buckets gets `_sum`, `_count` and `_bucket` even if its name ends in one of
+///   these words. It can have at most 65,536 bounds.
+/// - A label name that starts with a digit gets a leading `_`, and the registry's family limit
+///   applies.
 #[derive(Clone, Debug, Default)]
 #[must_use]
 pub struct PrometheusCompat {

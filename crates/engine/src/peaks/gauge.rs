@@ -42,6 +42,9 @@ use tachometer_support::sync::ForkLock;
 /// An update costs as much as updating a [`Gauge`](crate::Gauge) and recording in a
 /// [`Histogram`]. A snapshot reads this gauge just after the other metrics, so its updates cannot
 /// be part of a [`Group`](crate::Group). Clones update the same gauge.
+///
+/// A peak gauge takes its labels from the builder and the scope, and cannot be in a family or a
+/// bundle.
 #[derive(Clone)]
 pub struct PeakGauge(Arc<Inner>);
 

@@ -168,6 +168,10 @@ impl Histogram {
     /// snapshot's [unit](crate::HistogramSnapshot::unit) and the [default buckets](Buckets::Auto)
     /// change once. Prefer `Unit::Nanoseconds`, for which they never change.
     ///
+    /// Each series of such a histogram also counts as two histograms towards the process's limit,
+    /// and `histogram_quantile` over its classic buckets is inaccurate while the range includes the
+    /// first duration.
+    ///
     /// ```
     /// # use std::time::Duration;
     /// # let registry = tachometer::Registry::new();

@@ -130,7 +130,8 @@ impl Histogram {
     /// Starts a timer that does not borrow this handle.
     ///
     /// The timer keeps the series as a handle does. It is cheaper than a clone of the handle,
-    /// because each thread counts its own timers.
+    /// because each thread counts its own timers. If another thread ends the timer, that takes one
+    /// atomic operation.
     ///
     /// ```
     /// use tachometer::{Histogram, OwnedTimer};

@@ -29,6 +29,27 @@ use tachometer_kernel::record::Access;
 /// # Ok::<(), tachometer::Error>(())
 /// ```
 ///
+/// # Memory
+///
+/// The call makes resident 16 bytes for each counter and gauge (and 16 more that all threads
+/// share), 1 MiB of journals if there are histograms, and 20 KiB of buckets for each of the first
+/// 128 histograms. At the default precision, those buckets hold values that span five orders of
+/// magnitude. Another 32 KiB count the thread's owned timers and requests. The thread also keeps
+/// any memory that it uses later.
+///
+/// Once a thread is prepared in a process with histograms, the aggregator wakes at least every 100
+/// ms, to read the journals before they fill up.
+///
+/// # Rare slow paths
+///
+/// The manual's `docs/recording.md` lists the common slow paths. These are the others:
+///
+/// | Case | What happens | How to avoid it |
+/// |---|---|---|
+/// | More than 2³¹ values in one bucket, from one thread between two snapshots | Further values go to the thread's journal. If that is full, they go to the shared storage and are counted in `tachometer_overflow_records_total`. | Run an engine. |
+/// | Recording a histogram value when both the shard and the writable part of the shared storage are full | As a last resort, the thread extends the shared storage with `mprotect`. | Call this function on any thread of the process. |
+/// | First use of a handle after a setter was ignored, or the first duration in a histogram of bytes or ratios | A warning is logged once, which locks and allocates. | Correct the definition. |
+///
 /// # Errors
 /// Returns an error if the process has no address space left, or
 /// [`MAX_SHARDS`](crate::limits::MAX_SHARDS) threads already record. The thread can still record,

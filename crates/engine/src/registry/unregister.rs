@@ -54,6 +54,13 @@ impl Registry {
     /// snapshot has reported the old one's final value. Updates made in the meantime are kept.
     /// Until that snapshot, a metric's name cannot be registered with a different definition.
     ///
+    /// If a counter, histogram or summary is removed several times between two snapshots, the next
+    /// snapshot shows the combined totals. Quantiles cannot be combined, so a summary shows those
+    /// from its first removal.
+    ///
+    /// Registering a series twice returns two handles to one series, so unregistering it affects
+    /// both.
+    ///
     /// A view without labels cannot be unregistered. On such a view, this method only logs a
     /// warning.
     ///

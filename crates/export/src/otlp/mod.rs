@@ -68,6 +68,9 @@ pub enum Temporality {
 /// explicit buckets, and has a minimum and maximum only if all of its values are known
 /// individually. A summary becomes a summary, which is always cumulative.
 ///
+/// Negative sums and quantiles are sent as they are. The specification rules them out, but omitting
+/// them would lose data.
+///
 /// Metric names are the same as in the other formats, including suffixes. Values are in the
 /// exported unit, which each metric declares in UCUM notation (`s`, `By` or `1`). An integer is
 /// encoded as an integer if it fits in OTLP's signed 64 bits and needs no unit conversion, and as a

@@ -19,6 +19,22 @@ pub struct SeriesView<'a> {
     /// The creation time of the series, since the Unix epoch: the time of the last snapshot that
     /// lacked the series or, if there is no such snapshot, the time at which the engine started.
     /// A series from another process need not have been zero at that time.
+    ///
+    /// These series may have begun with an earlier total, so exports give them no start time:
+    ///
+    /// - a series that is polled from another process
+    /// - a `prometheus` metric, or a series of a custom collector or included registry, that is not
+    ///   zero when it is registered or appears, if that is after the first snapshot
+    /// - a counter of the `metrics` crate whose first call of `absolute` is not zero; if a snapshot
+    ///   had the counter before that call, PromQL sees the step from zero as an increase
+    /// - a process or tokio counter that is registered after the first snapshot, or that describes
+    ///   another process, the network or a cgroup
+    /// - an observable instrument of OpenTelemetry
+    /// - a series of an included registry that returns after the registry could not be read
+    /// - the final values of groups that are no longer among the `Worst`
+    /// - a sum that includes any of these
+    ///
+    /// Updates from before the first engine started count from its start.
     pub created: Duration,
     pub(crate) extremes: Option<Extremes>,
     pub(crate) exemplars: &'a [Exemplar],

@@ -25,6 +25,11 @@ use std::sync::Arc;
 /// labelled `overflow="true"`. `tachometer_overflow_series_records_total` counts the updates of
 /// that series.
 ///
+/// Label values that went to the overflow series can get a series of their own once the family has
+/// room. For an up-down counter, an increment can then be in the overflow series and the matching
+/// decrement in the new one. If the new series falls below zero, the engine moves the missing
+/// increments to it before the next complete snapshot.
+///
 /// With [`Family::expire_after`], idle series that have no handle are removed, and restart from
 /// zero if they are used again. To remove a series together with the thing that it describes, such
 /// as a peer, use [`Family::member`], [`Family::forget`] or [`Family::remove`].
@@ -170,6 +175,8 @@ impl<M: Metric, const N: usize> Family<M, N> {
     /// final value appears in one more snapshot, and later updates through its handles are not
     /// exported. The series immediately stops counting towards the family's limit, and using the
     /// same values again starts a new series from zero.
+    ///
+    /// An update through the family, such as `at(..).add(..)`, is not lost to a concurrent removal.
     ///
     /// If label values come and go, prefer [`Family::expire_after`], which removes idle series
     /// automatically.
