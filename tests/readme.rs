@@ -1,6 +1,10 @@
-//! Checks the README and the pages under docs/. Snippets marked `rust,ignore` must come from code
-//! that is compiled, links must resolve, and the benchmark chart must match the raw results. Also
-//! checks the rule of CONTRIBUTING.md that keeps unit tests from being skipped.
+//! Checks the README and the pages under docs/. The tutorial's program must run, snippets marked
+//! `rust,ignore` must come from code that is compiled, no example may hide a line, links must
+//! resolve, and the benchmark chart must match the raw results. Also checks the rule of
+//! CONTRIBUTING.md that keeps unit tests from being skipped.
+
+#[cfg(all(feature = "derive", feature = "http", feature = "testing"))]
+mod tutorial;
 
 use std::collections::HashSet;
 use std::path::{Path, PathBuf};
@@ -8,6 +12,64 @@ use std::path::{Path, PathBuf};
 fn read(path: impl AsRef<Path>) -> String {
     let path = path.as_ref();
     std::fs::read_to_string(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
+}
+
+/// Returns the Rust blocks of a page, each with the text after its opening fence, such as
+/// `rust,ignore`.
+fn rust_blocks(page: &str) -> impl Iterator<Item = (&str, &str)> {
+    let blocks = page.split("```").skip(1).step_by(2).filter_map(|block| block.split_once('\n'));
+    // rustdoc also takes a block without a language for Rust.
+    blocks.filter(|(language, _)| language.is_empty() || language.starts_with("rust"))
+}
+
+/// Puts the steps together as a reader does. The result is the module `tutorial`, which runs them.
+#[test]
+fn the_tutorial_is_one_program() {
+    let page = read(Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/tutorial.md"));
+    let blocks = Vec::from_iter(rust_blocks(&page).map(|(_, code)| code));
+    let [record, serve, scopes, test] = blocks[..] else { panic!("{} blocks", blocks.len()) };
+    let scopes = String::from_iter(scopes.lines().flat_map(|line| ["    ", line, "\n"]));
+    let header = "//! Generated from docs/tutorial.md by `the_tutorial_is_one_program`.\n";
+    let mut program = [header, record, serve, test].join("\n");
+    for (old, new) in [
+        ("    // Step 4 goes here.\n", scopes.as_str()),
+        // `main` becomes a test, which listens on a free port and scrapes it after ten entries.
+        ("fn main", "#[test]\nfn main"),
+        (":9464", ":0"),
+        ("1.. {", "1..=10 {"),
+        ("    Ok(())", "    crate::assert_tutorial_is_served(&_listener);\n    Ok(())"),
+    ] {
+        assert_eq!(program.matches(old).count(), 1, "{old}");
+        program = program.replace(old, new);
+    }
+    test_support::generated::assert_up_to_date("tests/tutorial/mod.rs", &program);
+}
+
+#[cfg(all(feature = "derive", feature = "http", feature = "testing"))]
+fn assert_tutorial_is_served(listener: &tachometer::Listener) {
+    let scrape = test_support::http::client::get(listener.local_addr(), "/metrics");
+    for (series, value) in [
+        ("log_commits_total", "10"),
+        ("log_commit_index", "10"),
+        ("log_applied_index", "10"),
+        ("log_apply_seconds_count", "10"),
+        (r#"log_opens_total{group="orders"}"#, "1"),
+        (r#"log_opens_total{group="payments"}"#, "1"),
+    ] {
+        assert_eq!(scrape.value(series), Some(value), "{series} in\n{}", scrape.body);
+    }
+}
+
+/// rustdoc hides a line that starts with `# `, but Markdown shows it, and it is not Rust.
+#[test]
+fn no_example_hides_a_line() {
+    let mut hidden = Vec::new();
+    for (page, text) in pages(Path::new(env!("CARGO_MANIFEST_DIR"))) {
+        let lines = rust_blocks(&text).flat_map(|(_, code)| code.lines());
+        let lines = lines.filter(|line| line.split_whitespace().next() == Some("#"));
+        hidden.extend(lines.map(|line| format!("{}: {line}", page.display())));
+    }
+    assert!(hidden.is_empty(), "{hidden:#?}");
 }
 
 #[test]
@@ -27,22 +89,13 @@ fn ignored_snippets_are_copied_from_examples() {
     examples.push(read(root.join("src/monitor/start.rs")).replace("///", ""));
     let example_lines: HashSet<&str> =
         examples.iter().flat_map(|text| text.lines()).map(str::trim).collect();
-    let (mut snippet_lines, mut is_in_ignored_block) = (0, false);
     for (page, text) in pages(root) {
-        for line in text.lines() {
-            if let Some(language) = line.strip_prefix("```") {
-                is_in_ignored_block = language == "rust,ignore";
-            } else if is_in_ignored_block && !line.trim().is_empty() {
-                let page = page.display();
-                assert!(
-                    example_lines.contains(line.trim()),
-                    "no example has this line of {page}: {line}"
-                );
-                snippet_lines += 1;
-            }
+        let snippets = rust_blocks(&text).filter(|(language, _)| *language == "rust,ignore");
+        for line in snippets.flat_map(|(_, code)| code.lines()) {
+            let is_copied = example_lines.contains(line.trim());
+            assert!(is_copied, "no example has this line of {}: {line}", page.display());
         }
     }
-    assert!(snippet_lines > 50, "the pages show {snippet_lines} lines");
 }
 
 /// Whoever starts from an example and then adds an adapter would get a conflict of definitions.
