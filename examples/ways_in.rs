@@ -1,5 +1,5 @@
 //! Installs several adapters, so that code instrumented for other libraries records into one
-//! engine. `docs/facades.md` quotes this file.
+//! engine.
 //!
 //! `cargo run --example ways_in --features axum,metrics,opentelemetry,process,tokio,tracing`.
 

@@ -118,9 +118,25 @@
 //!
 //! # Fork
 //!
-//! In a forked child, all metrics start from zero, including gauges. The child's updates do not
-//! reach the parent. Engines inherited from the parent do nothing in the child, which can start
-//! its own.
+//! In a forked child, all metrics start from zero, including gauges, and no operations are in
+//! progress. The child's updates do not reach the parent. Engines inherited from the parent do
+//! nothing in the child. It can record, register metrics and start its own engine, which calls the
+//! inherited collectors. It must not use inherited snapshots, exporters or Raft adapters, or a lock
+//! of your own that a callback may have held.
+//!
+//! `fork` waits while another thread registers a metric or reads the totals. It also waits while
+//! one of tachometer's threads starts or ends, for about a second at most, and logs a timeout. It
+//! never waits for a callback of yours. Do not fork while a thread of your own starts or ends: the
+//! standard library then holds a lock without which the child cannot start threads.
+//!
+//! # Special contexts
+//!
+//! | Context | Behaviour |
+//! |---|---|
+//! | Global allocator | Every kind of handle works. If the engine allocates while it holds one of its locks, the allocator's updates may be dropped or counted in a family's overflow series. Create handles from a [`Registry`] outside the allocator. |
+//! | Panic hook or thread-local destructor | Updates are counted. |
+//! | Signal handler | Updates of existing series are counted, even if the handler interrupts another update. Do not register a metric or use new label values in a handler. Call [`prepare_thread`] first: in a process with more than 32 `pthread` keys, a thread's first update can allocate. |
+//! | Locked memory (`mlockall`) or strict overcommit | Only the writable part of each reservation is locked or committed. That part grows with the number of series. [`prepare_thread`] makes enough shared storage writable for every possible histogram bucket. |
 //!
 //! # Platforms
 //!
@@ -301,17 +317,6 @@ pub use tachometer_serve::{Listener, ListenerBuilder};
 #[doc = include_str!("../README.md")]
 struct Readme;
 
-/// The examples of the tutorial.
-#[cfg(all(
-    doctest,
-    feature = "derive",
-    feature = "start",
-    feature = "consensus",
-    feature = "testing"
-))]
-#[doc = include_str!("../docs/tutorial.md")]
-struct Tutorial;
-
 #[cfg(all(doctest, feature = "start"))]
 #[doc = include_str!("../docs/starting.md")]
 struct Starting;
@@ -332,6 +337,34 @@ struct Families;
 #[cfg(doctest)]
 #[doc = include_str!("../docs/timing.md")]
 struct Timers;
+
+#[cfg(all(doctest, feature = "metrics"))]
+#[doc = include_str!("../docs/coming-from.md")]
+struct Migration;
+
+#[cfg(all(
+    doctest,
+    feature = "metrics",
+    feature = "opentelemetry",
+    feature = "process",
+    feature = "source",
+    feature = "tokio",
+    feature = "tracing"
+))]
+#[doc = include_str!("../docs/facades.md")]
+struct Adapters;
+
+#[cfg(all(doctest, feature = "http"))]
+#[doc = include_str!("../docs/exporting.md")]
+struct Serving;
+
+#[cfg(all(doctest, feature = "push", feature = "remote-write", feature = "tls"))]
+#[doc = include_str!("../docs/pushing.md")]
+struct Pushing;
+
+#[cfg(doctest)]
+#[doc = include_str!("../docs/formats.md")]
+struct Formats;
 
 #[cfg(doctest)]
 #[doc = include_str!("../docs/canary.md")]
