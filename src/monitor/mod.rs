@@ -40,6 +40,10 @@ const EARLY_DROP_WINDOW: Duration = Duration::from_secs(1);
 ///
 /// [`start()`], [`start_from_file`] and [`Monitor::builder`] create one. Dropping it calls
 /// [`Monitor::stop`], so keep it in a variable in `main`, or call [`Monitor::keep_running`].
+///
+/// Its threads block asynchronous signals such as `SIGTERM`. If a callback or a health check starts
+/// a process, the signals are blocked in that process too. Commands that run as sources start with
+/// no blocked signals.
 #[derive(Debug)]
 #[must_use = "monitoring stops when this is dropped; bind it to a variable such as `_metrics`"]
 pub struct Monitor {
@@ -192,7 +196,11 @@ impl Monitor {
     ///
     /// Returns `true` only if everything was delivered: no push or notification was dropped or
     /// refused since the start, none is still queued, and the history and the rule state were
-    /// written. Otherwise it logs a warning.
+    /// written. Otherwise it logs a warning. A history on disk that had no room for some series, or
+    /// whose file was deleted, counts as a loss. In a forked child, the parent's monitor delivers
+    /// nothing and returns `false`.
+    ///
+    /// Every rule group is evaluated for the final snapshot, whatever its interval.
     ///
     /// The timeout is `push.flush_within` plus [`DEFAULT_NOTIFY_FLUSH_LIMIT`]. Call this before
     /// [`std::process::exit`], which runs no destructors. Further calls return the same result.

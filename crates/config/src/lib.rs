@@ -41,8 +41,13 @@
 //! | `[health]` | Which states count as unhealthy or not ready | `HealthConfig::builder` (feature `health`) |
 //! | `[sources.NAME]` | External sources to poll | `Config::sources` (feature `source`) |
 //! | `[canary.NAME]` | Requests that are made as a client would | Only a `Monitor` (feature `start`) |
-//! | `[groups]` | The Raft groups that always have their own series | Only a `Monitor` (feature `start`) |
+//! | `[groups]` | The Raft groups that always have their own series | Passing each of [`SharedConfig::pinned_groups`] to `Groups::pin` |
 //! | `[push]`, `[targets.NAME]` | Push targets | `Config::pusher` (feature `push`) |
+//!
+//! Only a `Monitor` applies `keep_built_in` and `expected_latency` under `[rules]`. To apply
+//! `[rules.external_labels]`, pass [`SharedConfig::external_labels`] to the notifier's
+//! `external_label` and the rule manager's `external_labels`. To attach queries, rules and health
+//! to the listener, add them to `config.listener.builder()`, and pass that to `bind_builder`.
 //!
 //! [`Config::load_all`] loads all sections from a file, and [`Config::parse_all`] from a string.
 //! [`SharedConfig::apply`] applies `[budget]`, `[queries]`, `[formats]`, `[scrape]`, `[worst]` and

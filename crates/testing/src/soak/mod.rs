@@ -35,7 +35,7 @@ const OBSERVATION_INTERVAL: Duration = Duration::from_secs(1);
 /// Judges a system under load by its metrics and its memory.
 ///
 /// - The limits on latency and errors hold for each window. The time after the last full window is
-///   judged together with that window.
+///   judged together with that window. Series that end or restart within a window count too.
 /// - The test fails if no operation succeeds for the length of a window, or in the whole run.
 /// - Memory is judged by its trend after the warm-up. Peaks, dips, a sawtooth, a single step and a
 ///   rise that ends in the first half of that time do not count as growth.

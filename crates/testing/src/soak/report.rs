@@ -21,7 +21,14 @@ impl SoakReport {
         &self.failures
     }
 
-    /// Returns a message for each limit that could not be checked, with the reason.
+    /// Returns a message for each limit that could not be checked, with one of these reasons:
+    ///
+    /// - Its metric is missing, or updates went to an overflow series without the selected labels.
+    /// - Neither the histogram's `Unit` nor the end of its name, such as `_ms`, is a unit of time,
+    ///   or its buckets cannot show whether the limit held.
+    /// - A series ended between two calls of `Soak::observe`, and without `Soak::follow` its final
+    ///   value may have been missed.
+    /// - Memory has fewer than 16 readings after the warm-up, or none for a quarter of that time.
     pub fn unchecked(&self) -> &[String] {
         &self.unchecked
     }
