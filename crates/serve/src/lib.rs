@@ -121,7 +121,8 @@ impl fmt::Display for Address {
 /// enabled). The default is the Prometheus text format. Three response headers describe the
 /// snapshot: `X-Tachometer-Generation`, `X-Tachometer-Age-Seconds` (its age according to the
 /// engine's clock) and `X-Tachometer-Complete`. Scrapes that arrive together share one snapshot. A
-/// large text response is encoded while it is sent, in the chunked transfer coding. See the `tachometer::serve` module for the other endpoints.
+/// large text response is encoded while it is sent, in the chunked transfer coding. See the
+/// `tachometer::serve` module for the other endpoints.
 ///
 /// The listener does not keep the engine running. Once the engine is stopped or dropped, scrapes
 /// receive status 503. Dropping the listener stops it.
@@ -132,7 +133,7 @@ impl fmt::Display for Address {
 /// snapshot (microseconds to milliseconds) and encodes it. Every resource that a client can consume
 /// is limited: see the `HTTP` constants in [`limits`](tachometer_support::limits). The listener
 /// thread waits for gauge callbacks during a scrape, so a callback that blocks delays all clients
-/// until it times out.
+/// until it times out. Later scrapes do not wait for that call again.
 ///
 /// # Security
 ///
