@@ -15,6 +15,16 @@
 //! Rows are also appended to a log on disk, which is replayed at startup. The log consists of
 //! segment files.
 //!
+//! # Modules
+//!
+//! | Modules | Responsibility |
+//! |---|---|
+//! | `encoding`, `column` | Compress the values of one series in one block. |
+//! | `store` | Keeps the series and their rows within the memory limit. It imports nothing from the rows below. |
+//! | `reading`, `window`, `promql` | Read the store. `promql` gives series priority through the store's trait `Demand`, and follows its list of changes. |
+//! | `log` | Writes rows to disk as the store's `RowSink`, and reads them back through its `Loader`. |
+//! | `owner`, `waiting` | Lock the store, and replace it once the log is loaded. Until then, a read of a missing range waits or fails. |
+//!
 //! # Data flow
 //!
 //! ```text
