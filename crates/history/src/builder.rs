@@ -61,6 +61,10 @@ impl HistoryBuilder {
     /// Sets the memory limit, in bytes. Defaults to
     /// [`DEFAULT_HISTORY_BYTES`](tachometer_support::limits::DEFAULT_HISTORY_BYTES), or to a
     /// quarter of the memory limit of the process's control group if that is less.
+    ///
+    /// Without a directory, a coarser tier that had to be emptied at this limit pauses for half of
+    /// the finer tier's retention. The slowest operations get an eighth of the limit, which is
+    /// divided equally among the tiers.
     pub fn max_bytes(mut self, bytes: usize) -> Self {
         self.max_bytes = bytes;
         self
@@ -70,6 +74,11 @@ impl HistoryBuilder {
     /// in the documentation of `tachometer::history`.
     ///
     /// The directory is created if it does not exist. Only one history can use it at a time.
+    ///
+    /// It is loaded in the background, and dropping the history waits for that. Until then, a read
+    /// of a range that is not loaded waits up to a minute. Rules and queries of
+    /// `RuleManager::source` wait only during the first half second, unless the engine has a manual
+    /// clock.
     pub fn directory(mut self, path: impl Into<PathBuf>) -> Self {
         self.directory = Some(path.into());
         self

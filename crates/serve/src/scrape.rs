@@ -1,6 +1,10 @@
 //! Scrape responses. A snapshot is encoded once per format and content coding (such as gzip), and
 //! shared by all scrapers. A large response in a text format is instead a [`stream`], which encodes
-//! the snapshot as the client reads. All of this takes its [`memory`] from the budget for requests.
+//! the snapshot as the client reads. All of this takes its [`memory`] from the budget for requests,
+//! before it allocates. A compressor takes 0.4 MiB for gzip, and up to 1.5 MiB for zstd.
+//!
+//! A large response is still held whole if it is compressed and several clients wait for it or it
+//! needs a length, or if the budget has no room for the snapshot that a stream would keep.
 
 mod compressor;
 mod memory;

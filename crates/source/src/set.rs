@@ -21,6 +21,19 @@ use tachometer_support::sync::Mutex;
 ///
 /// Clones share the same set. When the last clone is dropped, polling stops and the sources' series
 /// end. [`Engine::shutdown`] also stops the polling. Either kills the commands that are running.
+///
+/// # Series that return or change
+///
+/// A counter or histogram continues from its last value after failed polls, or after up to 240
+/// successful polls that omit it. A source remembers 10,000 omitted series, or as many as its
+/// largest poll had, and logs a warning if it has more. If the value has fallen, a push target that
+/// sends deltas sends the whole value. As in Prometheus, a series that was created anew and has
+/// already reached its earlier value is taken to continue. For an included registry or an
+/// observable instrument, each snapshot is a poll.
+///
+/// When a source changes its filter, format or buckets, deltas count each value of a histogram
+/// once. For that one poll, their buckets are estimated, and the history may have no increase. Only
+/// a lower count is then a reset.
 #[derive(Clone)]
 #[must_use = "polling stops when the last clone is dropped"]
 pub struct Sources {

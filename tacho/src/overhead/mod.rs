@@ -5,6 +5,15 @@
 //! [profiler](crate::profiler) samples the time in hooks (the code that records metrics), and the
 //! operating system reports the time of the engine's threads. A control run without metrics
 //! calibrates the profiler.
+//!
+//! - The *calibration* is the cost of marking the hooks, of the checks in a disabled probe, and of
+//!   two openraft calls that run inside hooks.
+//! - The *floor* is the number of clock reads in the cluster's hooks, multiplied by the cost of a
+//!   read in a tight loop. It excludes the reads that the openraft adapter makes per log entry.
+//! - In the *demo's own timing*, the clients read the clock twice for each write, and record its
+//!   latency. While the leader samples, they read it for only one command in 32, which stands for
+//!   the others in its batch. More than 64 clients without a `--rate` read it about once per batch.
+//!   With `--sampled-timing`, the run first waits two more seconds, until sampling has begun.
 
 mod estimate;
 
