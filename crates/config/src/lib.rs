@@ -26,7 +26,7 @@
 //! | Section | Configures | Applied by |
 //! |---|---|---|
 //! | `[process]` | Shards, address space and the barrier mode | [`ProcessConfig::apply`], before the first metric is registered |
-//! | `[recording]` | Histogram precision, the family limit and sampling | [`RecordingConfig::apply`], before the engine starts |
+//! | `[recording]` | Histogram precision, the family limit and sampling | [`RecordingConfig::apply`], before any metric is registered or the engine starts |
 //! | `[budget]` | The total memory and CPU budget | [`BudgetConfig::apply`] |
 //! | `[engine]` | The snapshot interval, labels and the engine's own metrics | [`EngineConfig::builder`] |
 //! | `[history]` | Tiers, size limits, the directory and the query backend | `HistoryConfig::start` (feature `history`) and `HistoryConfig::backend` (feature `backend`) |
