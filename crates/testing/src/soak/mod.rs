@@ -31,6 +31,8 @@ use tally::Tally;
 
 /// How often [`Soak::run`] takes a snapshot, unless the window is shorter.
 const OBSERVATION_INTERVAL: Duration = Duration::from_secs(1);
+/// The time between two observations that is never too long, so that a short window survives a busy machine.
+const TOLERATED_GAP: Duration = Duration::from_secs(10);
 
 /// Judges a system under load by its metrics and its memory.
 ///
@@ -142,7 +144,8 @@ impl Soak {
     ///
     /// A series that is unregistered or expires has its final value in only one snapshot, which the
     /// engine may take on its own thread. Without this call, a test that may have missed such a
-    /// value reports it as [unchecked](SoakReport::unchecked).
+    /// value reports it as [unchecked](SoakReport::unchecked), and it misses a series that both
+    /// begins and ends between two observations.
     pub fn follow(&mut self, engine: &Engine) {
         if !self.follower.as_ref().is_some_and(|follower| follower.follows(engine)) {
             self.follower = Some(Follower::start(engine, self.meter.clone()));
@@ -153,15 +156,19 @@ impl Soak {
     ///
     /// Use this instead of [`Soak::run`] with a manual clock, in asynchronous code, or to judge the
     /// memory of another process. Call it at regular intervals, several times per window: a stall
-    /// is only seen between two snapshots without a success. If series may end during the test,
-    /// call [`Soak::follow`] first.
+    /// is only seen between two snapshots without a success, so a gap of over two windows and
+    /// 10 s does not pass. If series may end during the test, call [`Soak::follow`] first.
     pub fn observe(&mut self, snapshot: &Arc<Snapshot>, resident_bytes: Option<u64>) {
         if snapshot.generation() < self.generation || snapshot.elapsed() < self.started + self.now {
             self.interruption = Some("a snapshot was out of order, or from another engine");
             return;
         }
         self.generation = snapshot.generation();
-        self.now = snapshot.elapsed() - self.started;
+        let before = std::mem::replace(&mut self.now, snapshot.elapsed() - self.started);
+        if self.now - before > TOLERATED_GAP.max(self.limits.window.saturating_mul(2)) {
+            self.interruption =
+                Some("two observations were over two windows apart, which could hide a stall");
+        }
 
         let mut meter = self.meter.lock();
         meter.add(snapshot);

@@ -362,6 +362,15 @@ fn a_final_value_that_may_have_been_missed_does_not_pass() {
 }
 
 #[test]
+fn a_stall_does_not_pass_if_the_observer_has_stalled_too() {
+    let mut service = Service::start(limits());
+    service.serve(20, 10, 1);
+    service.test.advance(Duration::from_secs(120));
+    service.serve(20, 10, 1);
+    assert_unchecked(&service.soak.report(), "over two windows apart");
+}
+
+#[test]
 fn a_node_that_lives_between_two_runs_is_counted() {
     let test = Collector::new();
     let mut soak = start(&test, limits());
