@@ -23,13 +23,12 @@ pub fn alertmanager_config(roles: &[(String, String)], webhook: &str) -> String 
   - matchers: ['severity =~ "(?i)page|failing|critical|error"']
     receiver: pages
     group_wait: 5s
-    group_interval: 5m
+    # A page waits this long at most if a silenced node has opened its group.
+    group_interval: 1m
     routes:
     # One page for each cluster. Lost or diverging data pages separately.
     - matchers: ['alertname =~ "{CLUSTER_ALERTS}"', 'alertname !~ "{damage}"']
       group_by: [{cluster}]
-      # A page waits this long at most if a silenced node has opened the group.
-      group_interval: 1m
   - matchers: ['alertname =~ "{CLUSTER_ALERTS}"']
     group_by: [{cluster}]
     group_wait: 30s
