@@ -123,7 +123,7 @@ fn quote_addresses(field: &str, addresses: &[String]) -> Result<String, ScrapeEr
     let mut texts = Vec::new();
     for address in addresses {
         let is_valid = address.rsplit_once(':').is_some_and(|(host, port)| {
-            !host.is_empty() && !host.contains(['/', ' ', '@']) && port.parse::<u16>().is_ok()
+            !host.is_empty() && !host.contains(['/', ' ', '@', ',']) && port.parse::<u16>().is_ok()
         });
         if !is_valid {
             return Err(ScrapeError(format!(
