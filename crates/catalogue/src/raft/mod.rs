@@ -104,14 +104,23 @@
 //!   serves many.
 //! - If a node dies while Prometheus evaluates a rule, `RaftClusterDown` may page falsely for one
 //!   of its promoted groups.
-//! - A replica that is removed without being told pages for its lost quorum, unless its leader
-//!   hears it ask for votes. That needs the adapter for `raft`, and a leader that the replica knows
-//!   as a voter.
-//! - For a few election timeouts after a removal, a leader may count a former member that does not
-//!   expect it. `RaftGroupsUnserved` can meanwhile miss as many groups of that node.
+//! - A replica that is removed without being told pages for its lost quorum, unless the group
+//!   [hears it ask for votes](#former-members).
 //! - With `raft`, a follower that is left alone pages two election timeouts after its first
 //!   campaign. A leader that is cut off cannot tell that from the loss of its peers, so it pages if
 //!   they take much longer than it does to notice.
+//!
+//! ## Former members
+//!
+//! With `raft`, a leader counts its group as served for a former member that asks for votes. If that
+//! replica does not know the leader, a voter that it knows does so, provided that it has seen the
+//! leader join. Unregister such replicas soon, because they weaken the counts of their node:
+//!
+//! - An election can page, in their own groups or, with over three of them, in any of that node.
+//! - A former learner asks for nothing. So it counts as unserved, which pages in the same way.
+//! - A replica stays counted for three election timeouts after it is unregistered. While that keeps
+//!   happening, a lost group of its node may page only if it is promoted, and a former member may
+//!   page unless its leader has promoted the group.
 //!
 //! ## With only the worst groups exported
 //!

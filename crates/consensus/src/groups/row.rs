@@ -72,7 +72,7 @@ pub(super) struct Row {
     peers: Vec<PeerRow>,
     /// The other members. A follower of openraft has a link only to its leader.
     unlinked: Vec<NodeNumber>,
-    /// Empty unless the replica leads.
+    /// Empty unless the replica leads, or stands in for a leader that they do not know.
     former_members: Vec<FormerMemberRow>,
     outcomes: Option<Box<RecentOutcomes>>,
     /// The number of recent changes of the leader, and the time of the last.
@@ -96,7 +96,8 @@ struct PeerRow {
 /// no quorum. So the leader counts it like a member that does not respond.
 struct FormerMemberRow {
     node: NodeNumber,
-    has_campaigned: bool,
+    /// Its requests for a vote.
+    requests: u32,
     expires_at: Instant,
 }
 
@@ -311,10 +312,12 @@ impl Row {
             let has_returned =
                 members.iter().any(|it| it.name == former.name && it.membership().is_listed());
             let is_current = former.expires_at > scan.now && !has_returned;
-            if is_current && self.state.conditions.has(Condition::Leading) {
+            let stands_in = summary.is_running
+                && summary.leader().is_some_and(|it| former.unasked.contains(it));
+            if is_current && (self.state.conditions.has(Condition::Leading) || stands_in) {
                 self.former_members.push(FormerMemberRow {
                     node: nodes.number(&former.name),
-                    has_campaigned: former.has_campaigned,
+                    requests: former.requests,
                     expires_at: former.expires_at,
                 });
             }
@@ -401,8 +404,11 @@ impl Row {
                 report(FollowerBehind, Subject::Follower(peer.node, None), 0.0);
             }
         }
-        for former in self.former_members.iter().filter(|former| former.has_campaigned) {
-            report(FollowerSilent, Subject::FormerMember(former.node), 0.0);
+        for former in &self.former_members {
+            // Only the series of a leader show that its group is served.
+            if former.requests > 0 && found.has(Leading) {
+                report(FollowerSilent, Subject::FormerMember(former.node), 0.0);
+            }
         }
         if self.changes.0 >= FLAPPING_CHANGES && self.recent_changes(scan.now) > 0 {
             report(Flapping, Subject::Replica, self.changes.0 as f32);
@@ -446,8 +452,11 @@ impl Row {
         for former in &self.former_members {
             let counts = totals.node(former.node);
             counts.listed += 1;
-            counts.served += served;
-            counts.awaiting += u32::from(former.has_campaigned);
+            // A follower has a leader, or it would not stand in. That leader's own node judges how it serves.
+            counts.served += if is_leader { served } else { 1 };
+            // A replica lacks a quorum only after its second request. Many are unregistered after their first, and
+            // would meanwhile make up for a group that is lost.
+            counts.awaiting += u32::from(former.requests > 1);
         }
         for node in &self.unlinked {
             totals.node(*node).listed += 1;

@@ -528,10 +528,17 @@ impl Node {
     }
 
     /// Reports that the node `id` has been removed, or `has_campaigned` although it is no member. A leader among
-    /// many groups counts its group as served for that node too, for this many `ticks`.
+    /// many groups counts its group as served for that node too, for this many `ticks`. So does this node, while
+    /// its leader is among the `unasked`.
     #[cfg(feature = "raft-base")]
     #[cold]
-    pub(crate) fn note_former_member(&mut self, id: u64, has_campaigned: bool, ticks: u64) {
+    pub(crate) fn note_former_member(
+        &mut self,
+        id: u64,
+        has_campaigned: bool,
+        unasked: &[u64],
+        ticks: u64,
+    ) {
         use crate::series::summary::FormerMember;
         if !self.shared.replica.registration.is_row() {
             return;
@@ -540,12 +547,16 @@ impl Node {
         let expires_at = now + self.time.tick_length() * ticks;
         self.timeline.summarize(|summary| {
             let all = &mut summary.former_members;
-            all.retain(|other| other.name != name && other.expires_at > now);
+            all.retain(|other| other.expires_at > now);
+            let earlier = all.iter().position(|other| other.name == name).map(|at| all.remove(at));
+            let requests =
+                earlier.map_or(0, |it| it.requests).saturating_add(has_campaigned.into());
+            let unasked = unasked.iter().map(|id| id.to_string().into()).collect();
             // The one that is forgotten counts as unserved, so it pages.
             if all.len() == MAX_UNLISTED {
                 all.remove(0);
             }
-            all.push(FormerMember { name, has_campaigned, expires_at });
+            all.push(FormerMember { name, requests, unasked, expires_at });
         });
         self.timeline.on_changed();
     }

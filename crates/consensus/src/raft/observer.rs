@@ -146,11 +146,12 @@ impl Observer {
             node.set_applied(log.applied);
         }
         // The membership changes only with applied entries.
-        if std::mem::replace(&mut self.members.0, log.applied) != log.applied
+        if self.members.0 != log.applied
             && !raft_proto::conf_state_eq(&self.members.1, &raft.prs().conf().to_conf_state())
         {
             self.report_members(node, raft, false);
         }
+        self.members.0 = log.applied;
     }
 
     /// Called before the application gets the `&mut RawNode`. If even its ticks take that way, there is no
@@ -237,6 +238,8 @@ impl Observer {
 
     #[cold]
     fn report_members<T: Storage>(&mut self, node: &mut Node, raft: &Raft<T>, is_replayed: bool) {
+        // A node that starts, also without any members, has seen nobody join.
+        let joined_after = (!self.members.1.voters.is_empty()).then_some(self.members.0);
         self.members.1 = raft.prs().conf().to_conf_state();
         let members = &self.members.1;
         let voters = [&members.voters_outgoing[..], &members.voters];
@@ -247,13 +250,13 @@ impl Observer {
         }
         for peer in self.peers.iter().filter(|peer| raft.prs().get(peer.id).is_none()) {
             if !is_replayed {
-                node.note_former_member(peer.id, false, ticks_to_remember(raft));
+                node.note_former_member(peer.id, false, &[], ticks_to_remember(raft));
             }
         }
         self.peers.retain(|peer| raft.prs().get(peer.id).is_some());
         for (&id, _) in raft.prs().iter() {
             if id != raft.id && self.peers.iter().all(|peer| peer.id != id) {
-                self.peers.push(Peer::new(id));
+                self.peers.push(Peer::new(id, joined_after));
             }
         }
         report_accepting(node, raft);
@@ -403,6 +406,8 @@ impl Drop for Observer {
 /// Another member of the group.
 struct Peer {
     id: u64,
+    /// An index at which it was not yet a member, if this node has seen it join.
+    joined_after: Option<u64>,
     requests: Requests,
     /// The index of the last entry that was sent to the member.
     sent_index: u64,
@@ -411,8 +416,14 @@ struct Peer {
 }
 
 impl Peer {
-    pub fn new(id: u64) -> Peer {
-        Peer { id, requests: Requests::default(), sent_index: 0, snapshot_sent_at: None }
+    pub fn new(id: u64, joined_after: Option<u64>) -> Peer {
+        Peer {
+            id,
+            joined_after,
+            requests: Requests::default(),
+            sent_index: 0,
+            snapshot_sent_at: None,
+        }
     }
 
     /// Reports a request of this kind and key, which follows the entry at `index`.
@@ -460,6 +471,21 @@ impl Observer {
         self.on_other_message(node, raft, &Header::of(message))
     }
 
+    /// Returns the peers that a former member, whose log ends at `last_index`, cannot know. So that only one voter
+    /// stands in for such a leader, the result is empty if a voter with a lower ID may be asked too.
+    #[cold]
+    fn unasked<T: Storage>(&self, raft: &Raft<T>, last_index: u64) -> Vec<u64> {
+        let mut unasked = Vec::new();
+        for peer in &self.peers {
+            if peer.joined_after.is_some_and(|index| index >= last_index) {
+                unasked.push(peer.id);
+            } else if peer.id < raft.id && raft.prs().conf().voters().contains(peer.id) {
+                return Vec::new();
+            }
+        }
+        unasked
+    }
+
     /// Returns the index of the last entry that was sent to the peer, if it has accepted its oldest append.
     #[inline(always)]
     fn on_next_append_accepted(&mut self, node: &mut Node, from: u64, index: u64) -> Option<u64> {
@@ -499,7 +525,12 @@ impl Observer {
                 return has_more;
             }
             (MsgRequestVote | MsgRequestPreVote, None) => {
-                node.note_former_member(from, true, ticks_to_remember(raft));
+                node.note_former_member(
+                    from,
+                    true,
+                    &self.unasked(raft, index),
+                    ticks_to_remember(raft),
+                );
             }
             (MsgAppend | MsgHeartbeat, peer) => {
                 if term >= raft.term || peer.is_some() {

@@ -47,8 +47,11 @@ pub(crate) struct Summary {
 #[derive(Clone, Debug)]
 pub(crate) struct FormerMember {
     pub name: Arc<str>,
-    /// Whether it has asked for a vote. If not, it has only just been removed, and may know that.
-    pub has_campaigned: bool,
+    /// How often it has asked for a vote. If it has not, it has only just been removed, and may know that.
+    pub requests: u32,
+    /// The members that it does not know, and so does not ask. If one of them leads, this replica counts the group
+    /// instead. This is empty on all voters but one.
+    pub unasked: Vec<Arc<str>>,
     /// By then, it would have asked for a vote again.
     pub expires_at: Instant,
 }

@@ -192,8 +192,8 @@ fn of_remainders(roster: &Roster, run: Run<'_>) -> Result<Vec<String>, QueryErro
         ),
         (
             "raft_groups{condition=\"all\"}".to_owned(),
-            "the loss of a whole group is not checked if a voter returns without it, or if the rules pause \
-             for an hour. After either, compare /api/v1/groups with the groups that should exist.",
+            "the loss of a whole group is not checked if a voter returns without it, the rules pause for an hour, or \
+             replicas keep missing their removal. Then compare /api/v1/groups with the groups that should exist.",
         ),
         (
             "raft_groups{condition=\"stopped\"} > 0".to_owned(),

@@ -174,6 +174,17 @@ impl Cluster {
         replicas.find(|(_, it)| it.node.raft.state == StateRole::Leader).map(|(place, _)| *place)
     }
 
+    pub fn is_campaigning(&self, place: Place) -> bool {
+        self.replicas[&place].node.raft.state == StateRole::PreCandidate
+    }
+
+    pub fn transfer_lead(&mut self, (group, to): Place) {
+        let leader = self.leader(group).unwrap();
+        self.replicas.get_mut(&leader).unwrap().node.transfer_leader(to);
+        self.deliver(group);
+        assert_eq!(self.leader(group), Some((group, to)));
+    }
+
     fn change(&mut self, (group, node_id): Place, change_type: ConfChangeType) {
         let change = ConfChange { node_id, change_type, ..ConfChange::default() };
         let leader = self.leader(group).unwrap();

@@ -45,6 +45,38 @@ fn steady_moves_are_quiet_and_hide_no_group_that_loses_two_nodes() {
 }
 
 #[test]
+fn replicas_that_are_unregistered_once_they_campaign_hide_no_lost_group() {
+    Cluster::with(|cluster| {
+        const LOST: u64 = 1_000;
+        // These stay, and take the places of the examples.
+        for group in 0..12 {
+            cluster.create(group, voters(group));
+            cluster.replace((group, 3), 4, voters(group));
+        }
+        cluster.create(LOST, voters(LOST));
+        let mut moved = Vec::new();
+        while cluster.report.pages.is_empty() {
+            assert!(cluster.second < 40 + 56, "no page: {:?}", cluster.report);
+            if cluster.second.is_multiple_of(5) {
+                let group = 2 * LOST + cluster.second;
+                cluster.create(group, voters(group));
+                cluster.replace((group, 3), 4, voters(group));
+                moved.push(group);
+            }
+            cluster.wait(1);
+            if let Some(at) = moved.iter().position(|group| cluster.is_campaigning((*group, 3))) {
+                cluster.unregister((moved.remove(at), 3));
+            }
+            if cluster.second == 40 {
+                cluster.unregister((LOST, 1));
+                cluster.unregister((LOST, 2));
+            }
+        }
+        assert!(cluster.second > 40, "after {} s: {:?}", cluster.second, cluster.report);
+    });
+}
+
+#[test]
 fn a_node_that_returns_after_its_replicas_have_moved_is_quiet_until_one_of_those_groups_fails() {
     Cluster::with(|cluster| {
         const GROUPS: u64 = 80;
@@ -56,6 +88,10 @@ fn a_node_that_returns_after_its_replicas_have_moved_is_quiet_until_one_of_those
         }
         // The leaders forget that they have removed it.
         cluster.wait(32);
+        // It does not know these leaders, and so cannot ask them for a vote.
+        for group in (0..GROUPS).step_by(3) {
+            cluster.transfer_lead((group, 4));
+        }
         for group in 0..GROUPS {
             cluster.start((group, 3), voters(group));
         }
