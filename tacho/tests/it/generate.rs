@@ -85,6 +85,7 @@ fn the_requested_files_are_written() {
         ("grafana --bundle raf-t", "unknown bundle \"raf-t\"; the bundles are raft, "),
         ("prometheus --target http://host", "must have the form host:port"),
         ("prometheus --alertmanager host", "alertmanager \"host\" must have the form host:port"),
+        ("prometheus --alertmanager a:1,b:2", "must have the form host:port"),
         ("rules --expected-latency 0s", "0s is out of range"),
         ("grafana --expected-latency 1h", "between 1us and 1m"),
         ("prometheus --expected-latency -5ms", "expected a duration"),
