@@ -99,7 +99,9 @@ fn a_node_that_returns_after_its_replicas_have_moved_is_quiet_until_one_of_those
         cluster.assert_quiet(None);
 
         cluster.deaf.extend([1, 2, 4].map(|id| (7, id)));
-        assert!(cluster.wait_for_page(16).contains(&*name(7)));
+        // The examples of node 3 may page first, unless their leaders have promoted them.
+        cluster.wait(16);
+        assert!(cluster.wait_for_page(0).contains(&*name(7)));
     });
 }
 
