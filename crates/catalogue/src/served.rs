@@ -155,7 +155,7 @@ pub fn share(suffering: &str, all: &str) -> String {
 
 /// A service whose requests are judged.
 pub(crate) struct Service {
-    /// The beginning of the names of its recording rules, such as `raft:requests`.
+    /// The beginning of the names of its recording rules, such as `raft:requests`. It ends with `requests`.
     pub recorded_as: &'static str,
     pub requests: RequestSeries,
     /// The name and the summary of the critical alert.
@@ -194,9 +194,19 @@ pub(crate) trait Judges {
     fn judges(self, service: Service) -> Self;
 }
 
+/// Ends the name of the recording rule that counts all requests of a service.
+const ALL_REQUESTS: &str = "requests:increase15s";
+
+/// Returns how the recorded series of a service begin, if the rule named `rule` counts all of its requests.
+pub fn counted_by(rule: &str) -> Option<&str> {
+    let (service, _) = rule.rsplit_once(':')?;
+    rule.ends_with(ALL_REQUESTS).then_some(service)
+}
+
 impl Judges for Series {
     fn judges(self, service: Service) -> Series {
         let all = format!("{}:increase15s", service.recorded_as);
+        debug_assert_eq!(counted_by(&all), Some(service.recorded_as));
         let suffering = format!("{}_suffering:increase15s", service.recorded_as);
         let lately = format!("{}_suffering:ratio15s", service.recorded_as);
         let minute = format!("{}_suffering:ratio1m", service.recorded_as);

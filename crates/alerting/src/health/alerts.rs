@@ -12,6 +12,7 @@ use crate::rules::{Alert, AlertState, Group, GroupState, Rule, Rules};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
+use tachometer_catalogue::served;
 use tachometer_diagnosis::Diagnosis;
 use tachometer_engine::limits::MAX_LABELS;
 use tachometer_query::syntax::Inspect;
@@ -214,15 +215,15 @@ pub(super) fn summarize(
     summary
 }
 
-/// Returns how the recorded series of each [service](tachometer_catalogue::served) in a group begin, if it has
+/// Returns how the recorded series of each [service](served) in a group begin, if it has
 /// lately counted a request. Its alerts read only those series that exist while requests suffer.
 fn services_with_requests(state: &GroupState, now_ms: i64) -> Vec<&str> {
     let mut services = Vec::new();
     for (rule, state) in state.group.rules().iter().zip(&state.rules) {
-        let is_recent = state.positive_ms.is_some_and(|ms| now_ms.abs_diff(ms) < RECENT_REQUEST_MS);
+        let is_recent =
+            state.last_request_ms.is_some_and(|ms| now_ms.abs_diff(ms) < RECENT_REQUEST_MS);
         if is_recent && state.status.series > 0 && state.status.last_error.is_none() {
-            let service = rule.name().strip_suffix(":increase15s");
-            services.extend(service.filter(|name| name.ends_with("requests")));
+            services.extend(served::counted_by(rule.name()));
         }
     }
     services
