@@ -303,5 +303,5 @@ fn host_usage(name: &str, max: f64, resource: &str) -> Recipe {
         .description(format!(
             "{{{{ $value | humanizePercentage }}}} of the host's {resource} is in use."
         ))
-        .action("Find the process that uses the most.")
+        .action(declared.action)
 }

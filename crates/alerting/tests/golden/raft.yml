@@ -86,7 +86,7 @@ groups:
       component: storage
       severity: critical
     annotations:
-      action: 'Find the process that uses the most.'
+      action: 'Find what uses the space, and free some.'
       description: '{{ $value | humanizePercentage }} of the host''s disk is in use.'
       summary: 'High disk usage on the host'
   - alert: ConsensusLivenessTimeouts
