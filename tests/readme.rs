@@ -89,13 +89,16 @@ fn ignored_snippets_are_copied_from_examples() {
     examples.push(read(root.join("src/monitor/start.rs")).replace("///", ""));
     let example_lines: HashSet<&str> =
         examples.iter().flat_map(|text| text.lines()).map(str::trim).collect();
+    let mut checked = 0;
     for (page, text) in pages(root) {
         let snippets = rust_blocks(&text).filter(|(language, _)| *language == "rust,ignore");
         for line in snippets.flat_map(|(_, code)| code.lines()) {
             let is_copied = example_lines.contains(line.trim());
             assert!(is_copied, "no example has this line of {}: {line}", page.display());
+            checked += 1;
         }
     }
+    assert!(checked > 0, "no snippet was found");
 }
 
 /// Whoever starts from an example and then adds an adapter would get a conflict of definitions.
