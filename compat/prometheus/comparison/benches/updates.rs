@@ -1,5 +1,5 @@
 //! The cost of an update with the original `prometheus` crate (`real14`) and with tachometer's
-//! replacement (`ours14`): `cargo bench -p prometheus-comparison --bench recording`.
+//! replacement (`ours14`): `cargo bench -p prometheus-comparison --bench updates`.
 //!
 //! All threads update the same series, while an engine takes a snapshot each second. The two crates
 //! are measured in turn for several rounds, and each row shows their medians.
