@@ -39,7 +39,7 @@ pub const SCENARIOS: [Scenario; 3] = [
 
 /// The table's columns, each with its number of decimal places: the time of the first step, three
 /// quantiles of all steps, the recording thread's page faults, the growth of peak resident memory,
-/// and the other threads' share of one core.
+/// and the other threads' share of one core after their start.
 const COLUMNS: Columns = [
     ("first_ns", 0),
     ("p50_ns", 0),
@@ -53,6 +53,11 @@ const COLUMNS: Columns = [
 /// A measurement ends after this time or after [`MAX_STEPS`].
 const DURATION: Duration = Duration::from_secs(4);
 const MAX_STEPS: usize = 400_000;
+/// Other threads are measured for this long, after the application has run for as long again. Their
+/// first rounds allocate, and would overstate what they cost a process that runs for days.
+const BACKGROUND_DURATION: Duration = Duration::from_secs(5);
+/// The clocks of a process and of its only thread differ by less than this.
+const NO_BACKGROUND_SECONDS: f64 = 0.001;
 /// Limits the application to 100,000 steps per second.
 const STEP_INTERVAL_US: u64 = 10;
 const HEAP_BYTES: usize = 256 << 20;
@@ -112,6 +117,18 @@ impl Application {
         let ns_per_tick = seconds * 1e9 / (ticks() - first_tick) as f64;
         black_box(&self.heap);
         Run { steps, seconds, ns_per_tick }
+    }
+
+    /// Runs on, and returns the share of one core that the process's other threads take.
+    fn background_share(&mut self, metrics: &mut dyn Metrics) -> f64 {
+        let seconds = || Usage::of_process().cpu_seconds - Usage::of_thread().cpu_seconds;
+        if seconds() < NO_BACKGROUND_SECONDS {
+            return 0.0;
+        }
+        self.run(metrics, usize::MAX, BACKGROUND_DURATION, |_, _| {});
+        let before = seconds();
+        let run = self.run(metrics, usize::MAX, BACKGROUND_DURATION, |_, _| {});
+        ((seconds() - before) / run.seconds).max(0.0)
     }
 
     /// Simulates the application's own work: writes one byte in each cache line of the next
@@ -180,7 +197,7 @@ fn measure(scenario: Scenario, register: Register) -> Figures {
         quantile(0.999),
         (thread.page_faults - faults_before) as f64,
         (process.peak_resident_kib - peak_before_kib) as f64 / 1024.0,
-        ((process.cpu_seconds - thread.cpu_seconds) / run.seconds * 100.0).max(0.0),
+        application.background_share(&mut *metrics) * 100.0,
     ])
 }
 
