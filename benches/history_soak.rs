@@ -100,13 +100,6 @@ impl<M: Metric> ChurningFamily<M> {
     }
 }
 
-/// Returns the resident memory of the process, in bytes.
-fn resident_bytes() -> Result<usize, Box<dyn Error>> {
-    let text = std::fs::read_to_string("/proc/self/status")?;
-    let line = text.lines().find_map(|line| line.strip_prefix("VmRSS:")).ok_or("no VmRSS")?;
-    Ok(line.trim().trim_end_matches(" kB").parse::<usize>()? * 1024)
-}
-
 fn now_ms() -> i64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     since.as_millis() as i64
@@ -246,7 +239,7 @@ fn report_and_check(
     while start.elapsed() < run_time {
         std::thread::sleep(report_interval.min(run_time.saturating_sub(start.elapsed())));
         let now = engine.refresh();
-        let memory = resident_bytes()?;
+        let memory = test_support::process::resident_bytes() as usize;
         let history_bytes = history.bytes();
         println!("{}", status_line(start.elapsed(), &now, &earlier, history, memory, queries)?);
         if history_bytes > MAX_HISTORY_BYTES {

@@ -12,7 +12,7 @@ use tachometer::rules::AlertState;
 use tachometer::{Engine, ManualClock, Monitor, Registry};
 use test_support::http::client::Client;
 use test_support::loopback::NEVER;
-use test_support::process::{cpu_time, thread_time};
+use test_support::process::{cpu_time, resident_bytes, thread_time};
 
 /// The name of each phase, and its length in seconds.
 const PHASES: [(&str, u32); 3] = [("start", 70), ("health", 30), ("incident", 60)];
@@ -66,12 +66,6 @@ impl Workload {
         }
         Ok(it)
     }
-}
-
-fn resident_bytes() -> Result<f64> {
-    let status = std::fs::read_to_string("/proc/self/status")?;
-    let value = status.lines().find_map(|line| line.strip_prefix("VmRSS:")?.strip_suffix("kB"));
-    Ok(value.ok_or("/proc/self/status has no VmRSS")?.trim().parse::<f64>()? * 1024.0)
 }
 
 /// Returns the time that the evaluations of the rules have taken, including the diagnosis.
@@ -152,7 +146,7 @@ impl Run {
     /// Starts the monitor, and registers the groups.
     fn start(groups: usize, workload: Workload) -> Result<Run> {
         let Workload { busy, rest, has_requests, is_real, .. } = workload;
-        let resident_before = resident_bytes()?;
+        let resident_before = resident_bytes() as f64;
         let (mut config, shared) = Config::load_all(None)?;
         config.engine.interval = workload.interval.unwrap_or(config.engine.interval);
         let mut builder = Monitor::builder().config(config, shared).listen("127.0.0.1:0");
@@ -226,7 +220,7 @@ impl Run {
 
     fn print_memory(&self) -> Result {
         let history = self.monitor.history().ok_or("there is no history")?.bytes() as f64;
-        let resident = resident_bytes()?;
+        let resident = resident_bytes() as f64;
         println!(
             "    memory: {:.1} KB per group with the history; {:.0} MB of history and {:.0} MB besides",
             (resident - self.resident_before) / 1e3 / self.host.groups.len() as f64,
@@ -288,7 +282,7 @@ pub fn measure(groups: usize, words: &[&str]) -> Result {
 pub fn measure_memory(groups: usize) -> Result {
     let (registry, clock) = (Registry::new(), ManualClock::at(START_UNIX_TIME));
     let engine = Engine::builder().registry(&registry).manual(&clock).start()?;
-    let before = resident_bytes()?;
+    let before = resident_bytes() as f64;
     let mut host = Host::start(
         Setup::full_series(&registry),
         Some(clock),
@@ -298,7 +292,7 @@ pub fn measure_memory(groups: usize) -> Result {
         host.run_one_second();
         host.timed(|| engine.refresh());
     }
-    let kilobytes = (resident_bytes()? - before) / 1e3 / groups as f64;
+    let kilobytes = (resident_bytes() as f64 - before) / 1e3 / groups as f64;
     println!("{groups} busy groups without a history or rules: {kilobytes:.0} KB each");
     Ok(())
 }

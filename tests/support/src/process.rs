@@ -3,6 +3,8 @@
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
+pub use tachometer_kernel::{process_time as cpu_time, thread_time};
+
 /// The environment variable that is set in the child process of [`run_isolated`]. It has no
 /// `TACHOMETER_` prefix, because tachometer reads such variables as configuration settings.
 const CHILD_VARIABLE: &str = "TEST_SUPPORT_CHILD";
@@ -147,21 +149,4 @@ pub fn wait_until_blocked(thread: libc::pid_t) {
         // The thread's state follows its name, which is in parentheses. `S` means sleeping.
         stat.expect("the thread runs").contains(") S ")
     });
-}
-
-/// Returns the CPU time that this process has used.
-pub fn cpu_time() -> Duration {
-    read_clock(libc::CLOCK_PROCESS_CPUTIME_ID)
-}
-
-/// Returns the CPU time that the calling thread has used.
-pub fn thread_time() -> Duration {
-    read_clock(libc::CLOCK_THREAD_CPUTIME_ID)
-}
-
-fn read_clock(id: libc::clockid_t) -> Duration {
-    let mut clock = libc::timespec { tv_sec: 0, tv_nsec: 0 };
-    // SAFETY: `clock` is valid for writes.
-    assert_eq!(unsafe { libc::clock_gettime(id, &mut clock) }, 0);
-    Duration::new(clock.tv_sec as u64, clock.tv_nsec as u32)
 }
