@@ -220,8 +220,7 @@ pub(super) fn summarize(
 fn services_with_requests(state: &GroupState, now_ms: i64) -> Vec<&str> {
     let mut services = Vec::new();
     for (rule, state) in state.group.rules().iter().zip(&state.rules) {
-        let is_recent =
-            state.last_request_ms.is_some_and(|ms| now_ms.abs_diff(ms) < RECENT_REQUEST_MS);
+        let is_recent = state.positive_ms.is_some_and(|ms| now_ms.abs_diff(ms) < RECENT_REQUEST_MS);
         if is_recent && state.status.series > 0 && state.status.last_error.is_none() {
             services.extend(served::counted_by(rule.name()));
         }

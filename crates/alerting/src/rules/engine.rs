@@ -21,7 +21,6 @@ use super::windows::{self, Uptime, WindowCheck};
 use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
-use tachometer_catalogue::served;
 use tachometer_engine::WeakRegistry;
 use tachometer_query::bound::{Bind, BindingBudget, Inputs, Reading};
 use tachometer_query::{Labels, QueryError, STALE, Sample, Settings, Source};
@@ -396,10 +395,8 @@ impl Rules {
                 state.omitted_alerts = omitted;
                 state.status.series = samples.len();
                 let is_positive = |(_, value): &(_, Sample)| value.as_float() > Some(0.0);
-                let counts_requests =
-                    group.is_from_bundle && served::counted_by(&rule.name).is_some();
-                if counts_requests && samples.iter().any(is_positive) {
-                    state.last_request_ms = Some(now_ms);
+                if group.is_from_bundle && !rule.is_alert && samples.iter().any(is_positive) {
+                    state.positive_ms = Some(now_ms);
                 }
                 for (from, alert) in changes {
                     let (group, rule) = (group.name.clone(), rule.name.clone());

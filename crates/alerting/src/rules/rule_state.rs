@@ -23,8 +23,8 @@ pub struct RuleState {
     pub(crate) omitted_alerts: usize,
     /// Whether the last evaluation of an alerting rule found none of the series that it selects.
     pub has_no_data: bool,
-    /// When the rule last counted a request, if it is the one that counts those of a service.
-    pub last_request_ms: Option<i64>,
+    /// When a recording rule of a bundle last recorded a value above zero.
+    pub positive_ms: Option<i64>,
     /// Whether the last evaluation failed because its samples cannot be read yet.
     pub(crate) is_unavailable: bool,
     /// The start of the rule's grace period, after its alerts were restored from an earlier process
