@@ -124,7 +124,12 @@ const CONTROL_UPDATES: &str = "
       if (document.querySelector('.panel:not([aria-busy=false])') || !panels.every(isReady)) return;
 
       const loads = [];
-      Panel.prototype.load = function () { loads.push(this.spec.title); };
+      // A failure must show which of the reasons for loading applied.
+      Panel.prototype.load = function (options) {
+        const { isDue, isLarge, holeEnd, refillAt, loaded } = this;
+        const reasons = { options, isDue, isLarge, holeEnd, pause: refillAt - clock, loaded, view: this.view() };
+        loads.push({ title: this.spec.title, ...reasons });
+      };
       for (let seconds = 5; seconds <= 60; seconds += 5) {
         clock += 5000;
         deliver(seconds);
