@@ -119,6 +119,8 @@ const CONTROL_UPDATES: &str = "
       first ??= data;
       deliver(0);
       const panels = [...known].filter((panel) => panel.isShown && panel.element.isConnected);
+      // If the first update repeats the dashboard's time, no panel has begun to load, and none is known yet.
+      if (panels.length === 0) return;
       const asked = new Set(parameters.values());
       const isReady = (panel) => !panel.isDue && Object.values(panel.wanted()).flat().every((query) => asked.has(query));
       if (document.querySelector('.panel:not([aria-busy=false])') || !panels.every(isReady)) return;
