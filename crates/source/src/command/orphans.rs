@@ -10,6 +10,10 @@
 
 use super::child::{State, group_of, session_of, state_of};
 use rustix::process::{Pid, WaitOptions, waitpid};
+use tachometer_support::sync::Mutex;
+
+/// The orphans of commands that have been dropped. The next run of any command takes them over.
+static ABANDONED: Mutex<Vec<Orphan>> = Mutex::new(Vec::new());
 
 /// Returns `true` if this process becomes the parent of its orphaned descendants.
 pub(super) fn inherits_orphans() -> bool {
@@ -37,6 +41,12 @@ impl Clone for Orphans {
     }
 }
 
+impl Drop for Orphans {
+    fn drop(&mut self) {
+        ABANDONED.lock().append(&mut self.0);
+    }
+}
+
 impl Orphans {
     /// Adds a killed command that has not exited yet.
     pub(super) fn add_leader(&mut self, leader: Pid) {
@@ -46,6 +56,7 @@ impl Orphans {
     /// Reaps the known orphans that have exited, and finds new ones, including those of the run of
     /// `leader`, which must not have been reaped.
     pub(super) fn reap(&mut self, leader: Pid) {
+        self.0.append(&mut ABANDONED.lock());
         // A process that has left its session no longer keeps that session's ID from being reused.
         self.0.retain(|&Orphan { id, leader }| {
             state_of(id) != State::NotOurChild && (id == leader || session_of(id) == Some(leader))

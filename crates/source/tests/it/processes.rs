@@ -130,6 +130,22 @@ fn a_process_that_outlives_its_run_is_reaped_by_a_later_one() {
 }
 
 #[test]
+fn a_process_that_outlives_its_source_is_reaped_by_another() {
+    as_process_1(|left| {
+        let file = new_file("abandoned");
+        script(&format!("sleep 600 >/dev/null & echo $! >{file:?}")).poll(&limits(NEVER)).unwrap();
+        let id = take_id(&file);
+        run_command(&mut script("true"), NEVER, None).unwrap();
+        assert_eq!((left(), is_zombie(id)), (1, false), "it keeps running");
+        // SAFETY: `kill` takes no pointers.
+        assert_eq!(unsafe { libc::kill(id as i32, libc::SIGKILL) }, 0);
+        wait_until("it has exited", || is_zombie(id));
+        run_command(&mut script("true"), NEVER, None).unwrap();
+        assert_eq!(left(), 0);
+    });
+}
+
+#[test]
 fn a_command_ends_with_its_source_and_is_not_reported() {
     as_process_1(|left| {
         for how in ["remove", "drop", "shutdown"] {
