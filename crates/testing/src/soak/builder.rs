@@ -19,8 +19,8 @@ pub struct SoakBuilder {
 
 impl SoakBuilder {
     /// Sets the counter of failed operations. If it has the names of `labels`, but no series with
-    /// their values, nothing has failed, and the report shows `series of errors` as `not found`. A
-    /// counter without any series cannot be checked.
+    /// their values, nothing has failed. The first report then logs a warning, and each shows
+    /// `series of errors` as `not found`. A counter without any series cannot be checked.
     pub fn errors(mut self, counter: &str, labels: Labels<'_>) -> Self {
         self.errors = Some(Selector::new(counter, labels));
         self

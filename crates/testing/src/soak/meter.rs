@@ -10,6 +10,7 @@ use super::tally::Tally;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::columns::SnapshotExt as _;
+use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_engine::naming::time_unit;
 use tachometer_engine::runtime::{EngineExt as _, EngineHandle, Subscriber};
 use tachometer_engine::{Engine, Snapshot, Value};
@@ -31,6 +32,8 @@ pub(super) struct Meter {
     has_unknown_unit: bool,
     /// The first reason why operations may be missing from the counts.
     loss: Option<String>,
+    has_logged_unseen_series: bool,
+    has_logged_missing_errors: bool,
 }
 
 impl Meter {
@@ -46,6 +49,8 @@ impl Meter {
             has_seen_error_labels: false,
             has_unknown_unit: false,
             loss: None,
+            has_logged_unseen_series: false,
+            has_logged_missing_errors: false,
         }
     }
 
@@ -61,6 +66,21 @@ impl Meter {
             let mut selectors = std::iter::once(&self.latency).chain(&self.errors);
             self.loss = selectors.find_map(|selector| self.find_loss(selector, &earlier, snapshot));
         }
+        // This does not fail the test, because the series may be of any metric.
+        if !self.has_logged_unseen_series && may_hide_series(&earlier, snapshot) {
+            self.has_logged_unseen_series = true;
+            let message = format!(
+                "a soak test did not see every snapshot {}, while series came or went, so it \
+                 misses any that both began and ended then; call `Soak::follow` after `start`",
+                self.span(&earlier, snapshot)
+            );
+            log_message(Level::Warn, message);
+        }
+    }
+
+    fn span(&self, earlier: &Snapshot, later: &Snapshot) -> String {
+        let since_start = |snapshot: &Snapshot| snapshot.elapsed().saturating_sub(self.started);
+        span(since_start(earlier), since_start(later))
     }
 
     /// Returns the operations since the previous call.
@@ -108,8 +128,7 @@ impl Meter {
         earlier: &Snapshot,
         later: &Snapshot,
     ) -> Option<String> {
-        let since_start = |snapshot: &Snapshot| snapshot.elapsed().saturating_sub(self.started);
-        let (name, span) = (&selector.name, span(since_start(earlier), since_start(later)));
+        let (name, span) = (&selector.name, self.span(earlier, later));
         let has_skipped_snapshots = later.generation() > earlier.generation() + 1;
         if has_skipped_snapshots && selector.has_ended_series(earlier, later) {
             return Some(format!(
@@ -133,6 +152,22 @@ impl Meter {
     /// Returns whether the counter of errors has ever had a selected series.
     pub(super) fn has_seen_errors(&self) -> bool {
         self.has_seen_errors
+    }
+
+    /// Warns if the labels of the errors have selected no series. That does not fail the test,
+    /// because a misspelt value looks like a run without errors.
+    pub(super) fn log_missing_errors(&mut self) {
+        let Some(errors) = &self.errors else { return };
+        if self.has_seen_error_labels && !self.has_seen_errors && !self.has_logged_missing_errors {
+            self.has_logged_missing_errors = true;
+            let message = format!(
+                "a soak test has found no series of {} with {:?}, so it counts no errors; check \
+                 the label values, or create that series by adding zero to it",
+                errors.name,
+                errors.labels()
+            );
+            log_message(Level::Warn, message);
+        }
     }
 
     /// Returns a message for each reason why the counts are not enough to check `limits`.
@@ -164,6 +199,14 @@ impl Meter {
         }
         messages
     }
+}
+
+/// Returns whether a snapshot between these two may have had a series that neither has. That takes
+/// two changes of the layout.
+fn may_hide_series(earlier: &Snapshot, later: &Snapshot) -> bool {
+    let (before, after) = (&earlier.columns().layout, &later.columns().layout);
+    let is_next_layout = after.changes.as_ref().is_some_and(|changes| changes.since == before.id);
+    later.generation() > earlier.generation() + 1 && after.id != before.id && !is_next_layout
 }
 
 /// Gives every snapshot of an engine to a meter, until it is dropped.

@@ -144,8 +144,8 @@ impl Soak {
     ///
     /// A series that is unregistered or expires has its final value in only one snapshot, which the
     /// engine may take on its own thread. Without this call, a test that may have missed such a
-    /// value reports it as [unchecked](SoakReport::unchecked), and it misses a series that both
-    /// begins and ends between two observations.
+    /// value reports it as [unchecked](SoakReport::unchecked). It also misses a series that both
+    /// begins and ends between two observations, and logs a warning if that may have happened.
     pub fn follow(&mut self, engine: &Engine) {
         if !self.follower.as_ref().is_some_and(|follower| follower.follows(engine)) {
             self.follower = Some(Follower::start(engine, self.meter.clone()));
@@ -205,13 +205,14 @@ impl Soak {
         judge.add_p99_bound(&ending, tally.p99().map(|p99| p99.at_most));
         let mut report = judge.finish(self.window.to_window(self.window_start, self.now), &ending);
 
-        let meter = self.meter.lock();
+        let mut meter = self.meter.lock();
         report.unchecked.extend(meter.unchecked(&self.limits));
         if let Some(reason) = self.interruption {
             report.unchecked.push(format!("a part of the run was not checked: {reason}"));
         }
         // A misspelt label value looks like a run without errors, so show the difference.
         if self.limits.error_rate.is_some() {
+            meter.log_missing_errors();
             let state = if meter.has_seen_errors() { "found" } else { "not found" };
             report.figures.push(("series of errors", state.to_owned()));
         }

@@ -6,6 +6,7 @@ use tachometer::testing::artifact::{Artifact, Fact, Run};
 use tachometer::testing::{Collector, Soak, SoakBuilder, SoakReport, SoakWindow};
 use tachometer::{Counter, Family, Histogram, Precision, Registry, Unit};
 use tachometer_engine::external::{CollectedFamily, CollectedValue, Publisher};
+use test_support::process::isolated_stderr;
 
 const LATENCY: &str = "request_duration_seconds";
 const ERRORS: &str = "request_errors_total";
@@ -448,6 +449,59 @@ fn a_missing_series_means_no_errors_only_if_the_counter_has_its_labels() {
     assert!(report.figures().contains(&("series of errors", "not found".to_owned())), "{report}");
     assert_unchecked(&run("outcome", 10), "none of its series has these labels");
     assert_unchecked(&run("result", 1), "went to its overflow series");
+}
+
+#[test]
+fn a_label_value_that_selects_no_errors_is_logged_once() {
+    let Some(log) = isolated_stderr(|| {
+        for value in ["failed", "faild"] {
+            let test = Collector::new();
+            let metric = test.registry().metric("requests_total", "Requests.");
+            let requests: Family<Counter, 1> = metric.family(["result"]).unwrap();
+            requests.at(["failed"]).add(0);
+            let mut soak = start(&test, limits().errors("requests_total", &[("result", value)]));
+            for _ in 0..2 {
+                let _ = soak.run(test.engine(), MS);
+            }
+        }
+    }) else {
+        return;
+    };
+    assert_eq!(log.lines().count(), 1, "{log}");
+    assert!(log.contains(r#"requests_total with [("result", "faild")]"#), "{log}");
+}
+
+#[test]
+fn a_series_that_may_have_lived_between_two_observations_is_logged_once() {
+    let Some(log) = isolated_stderr(|| {
+        // The second in which a node lives, and whether the test follows the engine.
+        for (lives_in, follows) in [(None, false), (Some(3), true), (Some(7), false)] {
+            let test = Collector::new();
+            let lasting = Node::start(&test, "1");
+            let mut soak = start(&test, limits());
+            if follows {
+                soak.follow(test.engine());
+            }
+            let mut added = Vec::new();
+            let report = observe(&test, soak, |second| {
+                lasting.latency.record_duration(MS);
+                if second == 2 {
+                    added.push(Node::start(&test, "2"));
+                }
+                if lives_in.is_some_and(|at| second == at || second == at + 10) {
+                    let node = Node::start(&test, "3");
+                    node.fail();
+                    node.scope.unregister();
+                }
+                test.engine().refresh();
+            });
+            assert_eq!(report.failures().is_empty(), !follows, "{report}");
+        }
+    }) else {
+        return;
+    };
+    assert_eq!(log.lines().count(), 1, "{log}");
+    assert!(log.contains("from 6.0 s to 7.0 s") && log.contains("`Soak::follow`"), "{log}");
 }
 
 #[test]
