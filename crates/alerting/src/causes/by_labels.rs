@@ -44,9 +44,9 @@ const PROCESS_LABELS: [&str; 2] = ["instance", "source"];
 /// The values of the `component` label for which one node's fault also affects the other nodes.
 const SHARED_COMPONENTS: [&str; 2] = ["consensus", "network"];
 
-/// The values of [`CLUSTER_LABELS`], and the `instance` label. The second field is empty unless it
-/// is needed to distinguish nodes that have the same name.
-type Cluster<'a> = ([&'a str; CLUSTER_LABELS.len()], &'a str);
+/// A cluster's [number](number_clusters), and the `instance` label. The second field is empty unless
+/// it is needed to distinguish nodes that have the same name.
+type Cluster<'a> = (usize, &'a str);
 
 /// A consensus group.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
@@ -80,9 +80,9 @@ struct Report<'a> {
 
 impl<'a> Report<'a> {
     /// `by_instance` makes the `instance` label part of a node's identity.
-    fn new(labels: &'a Labels, state: AlertState, by_instance: bool) -> Report<'a> {
+    fn new(labels: &'a Labels, state: AlertState, cluster: usize, by_instance: bool) -> Report<'a> {
         let value = |name: &str| labels.get(name).unwrap_or_default();
-        let cluster = (CLUSTER_LABELS.map(value), if by_instance { value("instance") } else { "" });
+        let cluster = (cluster, if by_instance { value("instance") } else { "" });
         let group = Group { cluster, label_values: GROUP_LABELS.map(value) };
         let member =
             |names: &[&str]| Some((group, names.iter().find_map(|name| labels.get(name))?));
@@ -136,11 +136,23 @@ fn unreachable_processes<'a>(reports: &[Report<'a>]) -> HashSet<&'a str> {
     reports.iter().filter(is_unreachable).filter_map(Report::affected_process).collect()
 }
 
+/// Returns a number for each alert, which those with the same values of `cluster_labels` share.
+fn number_clusters(alerts: &[(&Labels, AlertState)], cluster_labels: &[String]) -> Vec<usize> {
+    let mut known = HashMap::new();
+    let mut numbers = Vec::new();
+    for (labels, _) in alerts {
+        let values = cluster_labels.iter().map(|name| labels.get(name).unwrap_or_default());
+        let next = known.len();
+        numbers.push(*known.entry(Vec::from_iter(values)).or_insert(next));
+    }
+    numbers
+}
+
 /// Whether several processes use the same node name, so that only the process tells them apart.
-fn has_ambiguous_node_names(alerts: &[(&Labels, AlertState)]) -> bool {
+fn has_ambiguous_node_names(alerts: &[(&Labels, AlertState)], clusters: &[usize]) -> bool {
     let mut processes = HashMap::new();
-    alerts.iter().any(|&(labels, state)| {
-        let report = Report::new(labels, state, /* by_instance */ false);
+    alerts.iter().zip(clusters).any(|(&(labels, state), &cluster)| {
+        let report = Report::new(labels, state, cluster, /* by_instance */ false);
         let Some((member, instance)) = report.reporter.zip(process_of(labels)) else {
             return false;
         };
@@ -260,7 +272,7 @@ impl<'a, 'b> Accusations<'a, 'b> {
 /// their first alert in the input.
 ///
 /// A node has one cause, even if its alerts come from many consensus groups. See
-/// [`Cause::group_count`].
+/// [`Cause::group_count`]. Only the usual labels, such as `cluster` and `env`, separate clusters.
 ///
 /// ```
 /// use tachometer::query::Labels;
@@ -292,9 +304,20 @@ pub fn causes(alerts: &[&Labels]) -> Vec<Cause> {
 /// assert_eq!(nodes, [None, Some("replica 1")]);
 /// ```
 pub fn causes_by_state(alerts: &[(&Labels, AlertState)]) -> Vec<Cause> {
-    let by_instance = has_ambiguous_node_names(alerts);
-    let mut reports: Vec<Report<'_>> =
-        alerts.iter().map(|&(labels, state)| Report::new(labels, state, by_instance)).collect();
+    causes_in_clusters(alerts, &CLUSTER_LABELS.map(str::to_owned))
+}
+
+/// Like [`causes_by_state`], if the labels that separate clusters are `cluster_labels`.
+pub(super) fn causes_in_clusters(
+    alerts: &[(&Labels, AlertState)],
+    cluster_labels: &[String],
+) -> Vec<Cause> {
+    let clusters = number_clusters(alerts, cluster_labels);
+    let by_instance = has_ambiguous_node_names(alerts, &clusters);
+    let mut reports = Vec::new();
+    for (&(labels, state), cluster) in alerts.iter().zip(clusters) {
+        reports.push(Report::new(labels, state, cluster, by_instance));
+    }
     let unreachable = unreachable_processes(&reports);
     for report in &mut reports {
         if process_of(report.labels).is_some_and(|process| unreachable.contains(process)) {

@@ -1,7 +1,8 @@
 //! Groups alerts into the rows that an operator reads: one for each diagnosis, and one for each
-//! [cause](causes_by_state) of the alerts that have no diagnosis.
+//! [cause](super::causes_by_state) of the alerts that have no diagnosis.
 
-use super::{Cause, causes_by_state};
+use super::Cause;
+use super::by_labels::causes_in_clusters;
 use crate::rules::{AlertState, severity_rank};
 use std::collections::HashMap;
 use tachometer_diagnosis::Diagnosis;
@@ -20,8 +21,12 @@ pub struct RowAlert<'a> {
 }
 
 /// Returns the rows of `alerts`, the most important first: firing before pending, then by severity,
-/// and then those that name a node and a cause.
-pub fn rows<'a>(alerts: &[RowAlert<'a>]) -> Vec<(Cause, Option<Diagnosis<'a>>)> {
+/// and then those that name a node and a cause. Alerts without a diagnosis are in different clusters
+/// if they differ in one of `cluster_labels`.
+pub fn rows<'a>(
+    alerts: &[RowAlert<'a>],
+    cluster_labels: &[String],
+) -> Vec<(Cause, Option<Diagnosis<'a>>)> {
     let urgency = |index: &usize| {
         (alerts[*index].state != AlertState::Firing, severity_rank(alerts[*index].labels))
     };
@@ -49,7 +54,7 @@ pub fn rows<'a>(alerts: &[RowAlert<'a>]) -> Vec<(Cause, Option<Diagnosis<'a>>)> 
     }
 
     let states = undiagnosed.iter().map(|index| (alerts[*index].labels, alerts[*index].state));
-    for mut cause in causes_by_state(&states.collect::<Vec<_>>()) {
+    for mut cause in causes_in_clusters(&states.collect::<Vec<_>>(), cluster_labels) {
         for index in &mut cause.alerts {
             *index = undiagnosed[*index];
         }

@@ -259,7 +259,7 @@ fn diagnoses(rules: &Rules, now_ms: i64) -> Vec<DiagnosisReport> {
             state: alert.state,
         })
         .collect();
-    let diagnoses = rows(&alerts).into_iter().filter_map(|(_, diagnosis)| diagnosis);
+    let diagnoses = rows(&alerts, &[]).into_iter().filter_map(|(_, diagnosis)| diagnosis);
     let report = |Diagnosis { node, instance, cause, text }| DiagnosisReport {
         node: node.map(truncate_text),
         instance: instance.map(truncate_text),

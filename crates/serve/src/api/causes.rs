@@ -47,6 +47,7 @@ struct RuleAlerts<'a> {
 pub(super) fn summarize<V: Value>(
     entries: &[AlertEntry<'_>],
     alert_filter: AlertFilter<'_>,
+    cluster_labels: &[String],
     alert_json: impl Fn(usize) -> V,
 ) -> Result<ActiveAlerts, ApiError> {
     let labels: Vec<&Labels> = entries.iter().map(|entry| entry.labels).collect();
@@ -62,7 +63,7 @@ pub(super) fn summarize<V: Value>(
         _ => true,
     };
     let mut listed_indices = Vec::new();
-    let causes = rows(&alerts).into_iter().map(|(cause, diagnosis)| {
+    let causes = rows(&alerts, cluster_labels).into_iter().map(|(cause, diagnosis)| {
         let rules = group_by_rule(&cause, entries);
         let start = listed_indices.len();
         for rule in &rules {
@@ -126,6 +127,7 @@ fn counts_json(rule: &RuleAlerts<'_>, entries: &[AlertEntry<'_>]) -> impl Value 
 pub(super) fn summarize_json(
     text: &str,
     alert_filter: AlertFilter<'_>,
+    cluster_labels: &[String],
 ) -> Option<Result<ActiveAlerts, ApiError>> {
     let alerts: Vec<JsonTree> = serde_json::from_str(text).ok()?;
     let labels_of = |object: &JsonTree| {
@@ -146,7 +148,9 @@ pub(super) fn summarize_json(
         since_ms: alert["activeAt"].as_str().and_then(parse_rfc3339).unwrap_or_default(),
         badness: alert["value"].as_str().and_then(|value| value.parse().ok()).unwrap_or_default(),
     });
-    Some(summarize(&entries.collect::<Vec<_>>(), alert_filter, |index| alerts[index].clone()))
+    Some(summarize(&entries.collect::<Vec<_>>(), alert_filter, cluster_labels, |index| {
+        alerts[index].clone()
+    }))
 }
 
 #[cfg(test)]
@@ -166,12 +170,14 @@ mod tests {
         remainder["labels"]["group"] = json!(OTHER_GROUPS);
         let text = JsonTree::from_iter((0..40).map(alert).chain([remainder])).to_string();
         let alert_filter = AlertFilter { max_per_rule: 1, group: None };
-        let Some(Ok(active)) = summarize_json(&text, alert_filter) else { panic!("a summary") };
+        let Some(Ok(active)) = summarize_json(&text, alert_filter, &[]) else {
+            panic!("a summary")
+        };
         let parse = |text: &str| serde_json::from_str::<JsonTree>(text).unwrap();
         // Only the worst alert is listed: that of group 39, which has the highest value.
         assert_eq!(parse(&active.alerts), json!([alert(39)]));
         let causes = parse(&active.causes);
         assert_eq!((&causes[0]["node"], &causes[0]["groups"]), (&json!("node 3"), &json!(40)));
-        assert!(summarize_json("null", alert_filter).is_none());
+        assert!(summarize_json("null", alert_filter, &[]).is_none());
     }
 }

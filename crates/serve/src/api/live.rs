@@ -157,7 +157,9 @@ impl Api {
 
         let alert_filter = AlertFilter { max_per_rule: limit(form)?, group: form.first("group") };
         let (active, rule_warnings) = match &self.rules {
-            Some(rules) => (rules.alerts_by_cause(alert_filter)?, rules.warnings()?),
+            Some(rules) => {
+                (rules.alerts_by_cause(alert_filter, &self.cluster_labels())?, rules.warnings()?)
+            }
             None => (self.remote_alerts(time_ms, alert_filter)?, "[]".to_owned()),
         };
 
@@ -222,6 +224,12 @@ impl Api {
         }
     }
 
+    /// Without these features, alerts are not grouped.
+    #[cfg(not(all(feature = "history", feature = "rules")))]
+    fn cluster_labels(&self) -> Vec<String> {
+        Vec::new()
+    }
+
     /// Returns the backend's alerts, or an empty list if there is no backend. The alerts are `null`
     /// if the request to the backend fails. The causes are `null` in that case too, and whenever
     /// the `history` or `rules` feature is disabled.
@@ -242,7 +250,9 @@ impl Api {
             None => Arc::from("[]"),
         };
         #[cfg(all(feature = "history", feature = "rules"))]
-        if let Some(active) = super::causes::summarize_json(&alerts, alert_filter) {
+        if let Some(active) =
+            super::causes::summarize_json(&alerts, alert_filter, &self.cluster_labels())
+        {
             return active;
         }
         Ok(ActiveAlerts { alerts: alerts.to_string(), causes: "null".to_owned() })

@@ -156,13 +156,17 @@ impl RulesProvider for MergedRules {
         Ok(json!({ "alerts": alerts }).to_string())
     }
 
-    fn alerts_by_cause(&self, alert_filter: AlertFilter<'_>) -> Result<ActiveAlerts, ApiError> {
+    fn alerts_by_cause(
+        &self,
+        alert_filter: AlertFilter<'_>,
+        cluster_labels: &[String],
+    ) -> Result<ActiveAlerts, ApiError> {
         let remote = self.backend_alerts(HTTP_LIVE_BACKEND_GAP);
         if remote.is_empty() {
-            return self.local.alerts_by_cause(alert_filter);
+            return self.local.alerts_by_cause(alert_filter, cluster_labels);
         }
-        summarize_json(&self.merge_alerts(remote)?.to_string(), alert_filter)
-            .unwrap_or_else(|| self.local.alerts_by_cause(alert_filter))
+        summarize_json(&self.merge_alerts(remote)?.to_string(), alert_filter, cluster_labels)
+            .unwrap_or_else(|| self.local.alerts_by_cause(alert_filter, cluster_labels))
     }
 
     fn warnings(&self) -> JsonResult {

@@ -129,8 +129,12 @@ pub(super) trait RulesProvider: Send + Sync {
     /// The `data` of `/api/v1/alerts`.
     fn alerts(&self) -> JsonResult;
 
-    /// The alerts that are pending or firing, grouped by cause.
-    fn alerts_by_cause(&self, alert_filter: AlertFilter<'_>) -> Result<ActiveAlerts, ApiError>;
+    /// The alerts that are pending or firing, grouped by cause. `cluster_labels` separate clusters.
+    fn alerts_by_cause(
+        &self,
+        alert_filter: AlertFilter<'_>,
+        cluster_labels: &[String],
+    ) -> Result<ActiveAlerts, ApiError>;
 
     /// Returns a JSON array of `[name, explanation]` for each rule that reads a missing metric or
     /// reads further back than the history's retention.

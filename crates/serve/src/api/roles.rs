@@ -21,4 +21,17 @@ impl Api {
         *self.layout.lock() = layout;
         Ok(roles.to_string())
     }
+
+    /// Returns the labels that separate clusters. This reads no series, so the operator's setting is
+    /// applied to what the last call of `/page/roles` found, if there was one.
+    pub(super) fn cluster_labels(&self) -> Vec<String> {
+        let mut names = self.layout.lock().clusters();
+        for (name, role) in self.rules.iter().flat_map(|rules| rules.label_roles()) {
+            names.retain(|known| *known != name);
+            if role == "cluster" {
+                names.push(name);
+            }
+        }
+        names
+    }
 }

@@ -66,7 +66,11 @@ impl RulesProvider for Evaluator {
         to_json(object! { "alerts": list(alerts.map(alert_json)) })
     }
 
-    fn alerts_by_cause(&self, alert_filter: AlertFilter<'_>) -> Result<ActiveAlerts, ApiError> {
+    fn alerts_by_cause(
+        &self,
+        alert_filter: AlertFilter<'_>,
+        cluster_labels: &[String],
+    ) -> Result<ActiveAlerts, ApiError> {
         let view = self.view();
         let mut alerts = Vec::new();
         let mut entries = Vec::new();
@@ -84,7 +88,7 @@ impl RulesProvider for Evaluator {
                 });
             }
         }
-        summarize(&entries, alert_filter, |index| alert_json(alerts[index]))
+        summarize(&entries, alert_filter, cluster_labels, |index| alert_json(alerts[index]))
     }
 }
 

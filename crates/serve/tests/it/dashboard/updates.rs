@@ -8,6 +8,7 @@ use tachometer::Gauge;
 use tachometer::limits::{MAX_HTTP_LIVE_QUERIES, MAX_HTTP_LIVE_STREAMS};
 use tachometer::rules::RuleFile;
 use tachometer::serve::Responder;
+use tachometer_alerting::built_in::record_roles;
 use test_support::http::client::get;
 use test_support::loopback::{self, wait_until};
 
@@ -214,6 +215,36 @@ fn rule_with_a_missing_metric_has_unknown_health_and_a_note() {
     assert_eq!(health(0), (json!("ok"), Value::Null));
     assert_eq!(health(1), (json!("unknown"), json!(note)));
     assert_eq!(data("/api/v1/live")["notes"], json!([["Odd", note]]));
+}
+
+/// Follower 3 lags in one place, and writes are slow in another.
+#[test]
+fn causes_follow_the_roles_of_labels() {
+    let rules = "groups: [{name: g, rules: [{alert: Lag, expr: lag == 0}, \
+                 {alert: Slow, expr: slow == 0, labels: {component: consensus}}]}]";
+    let (together, apart) = (json!(["node 3"]), json!(["node 3", null]));
+    for (label, role, expected) in [
+        ("site", "cluster", &apart),
+        ("site", "node", &together),
+        ("region", "cluster", &apart),
+        ("region", "node", &together),
+    ] {
+        let fixture = Fixture::new();
+        let mut files = vec![RuleFile::parse("rules.yml", rules).unwrap()];
+        record_roles(&mut files, &[(label.to_owned(), role.to_owned())].into());
+        fixture.manager.replace(files);
+        let registry = fixture.engine.registry();
+        let here = registry.scope([(label, "a"), ("follower", "3")]).unwrap();
+        let there = registry.scope([(label, "b")]).unwrap();
+        let _gauges = [here.gauge("lag", "Lag.").unwrap(), there.gauge("slow", "Slow.").unwrap()];
+        fixture.step(0.0);
+        let responder: Responder = fixture.builder().responder(&fixture.engine).unwrap();
+        let response = responder.respond("GET", "/api/v1/live", []);
+        let update: Value = serde_json::from_slice(response.body()).unwrap();
+        let causes = update["data"]["causes"].as_array().unwrap();
+        let nodes = Value::from_iter(causes.iter().map(|cause| cause["node"].clone()));
+        assert_eq!(&nodes, expected, "{label}={role}");
+    }
 }
 
 /// A *cause* is the node that is at fault. Here, follower 3 lags in all 50 groups.
