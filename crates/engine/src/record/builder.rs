@@ -102,7 +102,7 @@ impl Registry {
     }
 
     /// Registers an info metric, whose `labels` describe the program and whose value is 1. It
-    /// exists for as long as the registry does. The name must end in `_info`.
+    /// exists until it is unregistered. The name must end in `_info`.
     ///
     /// Prefer [`Registry::metric`] with [`MetricBuilder::info`], which this method calls.
     ///

@@ -57,7 +57,7 @@ pub struct Group {
 /// lock nor a transaction: other threads keep recording, and nothing is rolled back.
 ///
 /// A snapshot waits for open groups, so do not block in one. [`Group`] has the rules for nesting,
-/// gauges and messages to other threads.
+/// gauges and messages to other threads, and [`Snapshot`](crate::Snapshot) lists the exceptions.
 ///
 /// ```
 /// use tachometer::{Engine, Registry};

@@ -13,8 +13,9 @@ impl Registry {
     /// Applying the same settings again has no effect. Settings add no cost to recording.
     ///
     /// # Errors
-    /// Returns an error if a histogram or family is already registered, a pattern is invalid, or
-    /// the series limit is out of range.
+    /// Returns an error if a `Histogram` or a family with run-time labels is already registered, as
+    /// is the case once an engine has started. Also returns an error if a pattern is invalid, or the
+    /// series limit is out of range.
     pub fn configure(&self, settings: RegistrySettings) -> Result<(), Error> {
         check_settings(&settings)?;
         let _setup = locks::setup();

@@ -96,8 +96,10 @@ use tachometer_model::labels::Labels;
 /// [`Registry::counter`] and the methods like it register a metric with a name and a help text, and
 /// return its handle. [`Registry::metric`] can also set a unit, labels and other options.
 /// Registering locks and allocates, so keep the handle. Registering the same definition with the
-/// same labels again returns the same series, and giving a name a second definition is an error.
-/// Dropping a handle does not remove its series.
+/// same labels again returns the same series, except that a callback gauge is refused. Giving a name
+/// a second definition, even by another help text, is an error. Dropping a handle does not remove
+/// its series, unless it is from [`Family::member`](crate::Family::member) or its family lets series
+/// expire.
 ///
 /// Clones refer to the same registry. So does a [scope](Registry::scope), which adds labels to the
 /// series that are registered through it, and can [remove them](Registry::unregister) together.
@@ -187,12 +189,12 @@ impl Registry {
         })
     }
 
-    /// Returns a view of the registry whose series get the labels of `self`, followed by `labels`.
+    /// Returns a view of the registry whose series get the labels of `self` and `labels`.
     /// Calling [`Registry::unregister`] on the returned view removes all of its series.
     ///
     /// # Errors
-    /// Returns an error if a label name is invalid or used twice, a value is too long, or there are
-    /// too many labels.
+    /// Returns an error if a label name is invalid, reserved (such as `le`) or used twice, a value
+    /// is too long, or there are too many labels.
     pub fn scope<K: AsRef<str>, V: AsRef<str>>(
         &self,
         labels: impl IntoIterator<Item = (K, V)>,
@@ -236,7 +238,8 @@ impl Registry {
     }
 
     /// Returns the `static` handles that could not be registered, with their errors. Their updates
-    /// are counted in `tachometer_rejected_records_total`.
+    /// are exported as `tachometer_rejected_records_total`, and a snapshot has them in
+    /// [`rejected_records`](crate::Snapshot::rejected_records).
     pub fn rejected(&self) -> Vec<Rejected> {
         self.inner.with_tables(|tables| tables.rejected.clone())
     }

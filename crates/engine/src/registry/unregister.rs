@@ -107,7 +107,7 @@ impl Registry {
     ///
     /// The series ends as described for [`Registry::unregister`], and so do the other series of its
     /// enum family or state set. Returns `false` if there is no such series, or if it belongs to a
-    /// `static` handle or was read from another program.
+    /// `static` handle or a summary, or was read from another program.
     ///
     /// To remove all metrics of a component, prefer to register them through a scope and
     /// [unregister the scope](Registry::unregister).

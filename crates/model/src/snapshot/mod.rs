@@ -80,6 +80,8 @@ pub const REJECTED_RECORDS: &str = "tachometer_rejected_records_total";
 ///   above do not hold for it.
 /// - If a thread sends a message inside a group, and [`Snapshot::deferred_groups`] is not 0, the
 ///   snapshot can contain the receiver's updates without the sender's group.
+/// - If a counter or histogram is removed and created again, the next snapshot has the old series'
+///   final value. Updates of the new series appear in a later one, even if they are part of a group.
 /// - Callback gauges, peak gauges, and the engine's own overflow and loss counters are read after
 ///   the other series, so they can be newer.
 /// - Summaries, and values from a source, a custom collector, an included registry or a
@@ -117,7 +119,8 @@ impl Snapshot {
     /// Returns `true` if the snapshot is consistent, as described for [`Snapshot`].
     ///
     /// A snapshot is incomplete if a thread was stuck inside an update or a `Group` for longer than
-    /// the engine's `cut_timeout`. [`Snapshot::moving_shards`] counts such threads, and
+    /// the engine's `cut_timeout`, whichever registry it records in, or if the snapshot was
+    /// requested inside a group. [`Snapshot::moving_shards`] counts such threads, and
     /// [`Snapshot::stragglers`] names them. An incomplete snapshot still has every finished update,
     /// but it may have part of an unfinished one, so values may disagree.
     pub fn is_complete(&self) -> bool {
@@ -213,7 +216,7 @@ impl Snapshot {
     /// truncated to an integer; see [`Snapshot::float_counter`].
     ///
     /// # Errors
-    /// Returns an error if there is no counter with that name.
+    /// Returns an error if no counter with that name has a series, as for an unused family.
     pub fn counter(&self, name: &str) -> Result<u64, Error> {
         self.counter_with(name, &[])
     }
@@ -233,7 +236,7 @@ impl Snapshot {
     /// Returns the value of a counter of floats or of integers, summed over its series.
     ///
     /// # Errors
-    /// Returns an error if there is no counter with that name.
+    /// Returns an error if no counter with that name has a series.
     pub fn float_counter(&self, name: &str) -> Result<f64, Error> {
         self.float_counter_with(name, &[])
     }
@@ -254,7 +257,7 @@ impl Snapshot {
     /// Returns the value of an up-down counter, summed over its series.
     ///
     /// # Errors
-    /// Returns an error if there is no up-down counter with that name.
+    /// Returns an error if no up-down counter with that name has a series.
     pub fn up_down_counter(&self, name: &str) -> Result<i64, Error> {
         self.up_down_counter_with(name, &[])
     }
@@ -272,8 +275,11 @@ impl Snapshot {
 
     /// Returns the value of a gauge or a float counter, summed over its series.
     ///
+    /// Info metrics, state sets and the quantiles of a summary are read as gauges too. Select one
+    /// state or quantile with [`Snapshot::gauge_with`].
+    ///
     /// # Errors
-    /// Returns an error if there is no gauge with that name.
+    /// Returns an error if no gauge with that name has a series.
     pub fn gauge(&self, name: &str) -> Result<f64, Error> {
         self.gauge_with(name, &[])
     }
@@ -305,11 +311,12 @@ impl Snapshot {
         found.reduce(add).ok_or_else(|| self.no_such_series(name, labels, kind))
     }
 
-    /// Returns a histogram, merged over its series. Its values are in the
-    /// [unit](HistogramSnapshot::unit) that the metric was registered with.
+    /// Returns a histogram, merged over its series. Its values are in its
+    /// [unit](HistogramSnapshot::unit), which can be finer than the registered one if it has
+    /// recorded durations or floats.
     ///
     /// # Errors
-    /// Returns an error if there is no histogram with that name.
+    /// Returns an error if no histogram with that name has a series.
     pub fn histogram(&self, name: &str) -> Result<Arc<HistogramSnapshot>, Error> {
         self.histogram_with(name, &[])
     }
@@ -353,7 +360,7 @@ impl Snapshot {
             }
             (None, None) => {
                 "check the name; a static handle appears only after its first use or a \
-                             call to register()"
+                 call to register(), and a family only once it has a series"
                     .to_owned()
             }
         };
