@@ -70,8 +70,8 @@ impl Meter {
         if !self.has_logged_unseen_series && may_hide_series(&earlier, snapshot) {
             self.has_logged_unseen_series = true;
             let message = format!(
-                "a soak test did not see every snapshot {}, while series came or went, so it \
-                 misses any that both began and ended then; call `Soak::follow` after `start`",
+                "a soak test did not see every snapshot {}, while the registry changed, so \
+                 it misses any series that began and ended then; call `Soak::follow` after `start`",
                 self.span(&earlier, snapshot)
             );
             log_message(Level::Warn, message);
@@ -201,8 +201,8 @@ impl Meter {
     }
 }
 
-/// Returns whether a snapshot between these two may have had a series that neither has. That takes
-/// two changes of the layout.
+/// Returns whether a snapshot between these two may have had a series that neither has. That is
+/// impossible if the later layout is the earlier one, or was derived from it.
 fn may_hide_series(earlier: &Snapshot, later: &Snapshot) -> bool {
     let (before, after) = (&earlier.columns().layout, &later.columns().layout);
     let is_next_layout = after.changes.as_ref().is_some_and(|changes| changes.since == before.id);

@@ -54,6 +54,7 @@ const TOLERATED_GAP: Duration = Duration::from_secs(10);
 ///     .max_p99(Duration::from_millis(20))
 ///     .max_memory_growth(0.2)
 ///     .start(&test.engine().refresh())?;
+/// soak.follow(test.engine());
 /// for _ in 0..600 {
 ///     latency.record_duration(Duration::from_millis(3)); // the system under test would do this
 ///     test.advance(Duration::from_secs(1));

@@ -478,6 +478,8 @@ fn a_series_that_may_have_lived_between_two_observations_is_logged_once() {
         for (lives_in, follows) in [(None, false), (Some(3), true), (Some(7), false)] {
             let test = Collector::new();
             let lasting = Node::start(&test, "1");
+            // The first duration changes the histogram's unit.
+            lasting.latency.record_duration(MS);
             let mut soak = start(&test, limits());
             if follows {
                 soak.follow(test.engine());
