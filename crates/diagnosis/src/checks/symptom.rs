@@ -92,6 +92,20 @@ impl GroupFindings<'_> {
         let shared = self.unattributed.as_ref();
         let overload = shared.filter(|_| self.is_saturated);
         let strongest = self.faulty.values().rev().max_by_key(|finding| finding.strength);
+        // Without a majority, a slow node would have these symptoms at any speed.
+        let needs_quorum = matches!(
+            symptom,
+            Symptom::Consensus
+                | Symptom::LeaderChanges
+                | Symptom::SlowWrites
+                | Symptom::FailingWrites
+                | Symptom::SlowReads
+                | Symptom::FailingReads
+        );
+        let is_slow = own.is_some_and(|finding| finding.strength == Slow);
+        if needs_quorum && is_slow && self.is_majority_gone(origin) {
+            return strongest.cloned();
+        }
         let any =
             current.or(strongest.filter(|it| it.strength >= Slow)).or(shared).or(own).or(strongest);
         let node = origin.id.clone();
@@ -139,6 +153,12 @@ impl GroupFindings<'_> {
             Symptom::Consensus => (any.cloned().or_else(|| self.explain_missing_leader(origin)))
                 .unwrap_or_else(|| lingering(Unexplained::NoProgress)),
         })
+    }
+
+    /// Whether no leader serves, and at least half as many nodes are gone as `replica` knows voters.
+    fn is_majority_gone(&self, replica: &Replica) -> bool {
+        let gone = self.faulty.values().filter(|finding| finding.strength == Gone).count();
+        self.serving.is_none() && replica.voters > 0.0 && 2.0 * gone as f64 >= replica.voters
     }
 
     fn slow_turns(&self, replica: &Replica) -> Option<Finding> {

@@ -56,6 +56,36 @@ fn waits_of_all_nodes_explain_their_pauses_but_not_a_silent_follower() {
 }
 
 #[test]
+fn a_slow_node_is_not_blamed_for_a_majority_that_is_down() {
+    // Two nodes are a majority of three, but not of five.
+    for (voters, expected) in [(3.0, "down"), (5.0, "cpu")] {
+        let fleet = Fleet::new(1);
+        for id in ["2", "3"] {
+            let scope = fleet.registry.scope([("instance", format!("n{id}"))]).unwrap();
+            let node = scope.scope([("node", id)]).unwrap();
+            node.gauge("fleet_target_node", "About a target.").unwrap().set(1.0);
+            for (name, value) in [("up", 0.0), ("failure", 1.0), ("age_seconds", 20.0)] {
+                scope.gauge(&format!("fleet_target_{name}"), "About a target.").unwrap().set(value);
+            }
+        }
+        let survivor = fleet.registry.scope([("instance", "n1")]).unwrap();
+        let throttled =
+            survivor.gauge("process_cgroup_cpu_throttled_seconds_total", "Waits.").unwrap();
+        fleet.run(25, [false; 2], |nodes| {
+            throttled.add(0.8);
+            nodes[0].raft.cluster_size.set(voters);
+            nodes[0].condition.serving.set(0.0);
+            nodes[0].condition.quorum_absent.add(1.0);
+        });
+        let cause = fleet.rules.read(|rules| {
+            let (.., page) = rules.alerts().find(|(_, name, _)| *name == "RaftNoQuorum").unwrap();
+            page.annotations.get("diagnosis_cause").map(str::to_owned)
+        });
+        assert_eq!(cause.as_deref(), Some(expected), "{voters}: {}", fleet.sentences());
+    }
+}
+
+#[test]
 fn a_stuck_leader_that_hears_nobody_accuses_nobody() {
     let fleet = Fleet::new(3);
     fleet.run(12, [false; 2], |nodes| {
