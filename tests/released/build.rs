@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::{env, fs, io};
 
 /// Each release, and the folder of its programs.
-const RELEASES: [(&str, &str); 8] = [
+const RELEASES: [(&str, &str); 9] = [
     ("7d59e481", "programs"),
     ("018ab02", "018ab02/programs"),
     ("7362652c", "7362652c/programs"),
@@ -18,6 +18,7 @@ const RELEASES: [(&str, &str); 8] = [
     ("01cf7474", "01cf7474/programs"),
     ("f51e27e1", "f51e27e1/programs"),
     ("c2d01f54", "c2d01f54/programs"),
+    ("90aa8470", "90aa8470/programs"),
 ];
 
 /// This file is compiled against the wrapper in `harness/http_client.rs` instead of plain `ureq`.

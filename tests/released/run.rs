@@ -36,6 +36,7 @@ fn main() -> ExitCode {
         trial("01cf7474/features", || features::features_are_kept("01cf7474")),
         trial("f51e27e1/features", || features::features_are_kept("f51e27e1")),
         trial("c2d01f54/features", || features::features_are_kept("c2d01f54")),
+        trial("90aa8470/features", || features::features_are_kept("90aa8470")),
     ];
     trials.extend(programs::ALL.iter().map(|(name, _)| trial(name, || runner::run(name))));
     libtest_mimic::run(&Arguments::from_args(), trials).exit_code()

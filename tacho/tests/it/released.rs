@@ -98,6 +98,11 @@ fn commands_of_c2d01f54_are_accepted() {
 }
 
 #[test]
+fn commands_of_90aa8470_are_accepted() {
+    assert_accepted("90aa8470/lists/commands.txt");
+}
+
+#[test]
 fn released_alerts_are_generated() {
     let folder = tempfile::tempdir().expect("a folder");
     let (result, _, err) = output(tacho("generate rules --out").arg(folder.path()));
@@ -181,6 +186,11 @@ fn an_archive_packed_by_f51e27e1_opens() {
 #[test]
 fn an_archive_packed_by_c2d01f54_opens() {
     assert_archive_opens("c2d01f54");
+}
+
+#[test]
+fn an_archive_packed_by_90aa8470_opens() {
+    assert_archive_opens("90aa8470");
 }
 
 /// Opens the archive that `release` packed, and queries it. `programs/files.rs` in `tests/released`

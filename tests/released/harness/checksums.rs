@@ -9,7 +9,7 @@ use sha2::{Digest as _, Sha256};
 use super::{Result, root};
 
 /// Everything in these folders is frozen.
-const FROZEN: [&str; 18] = [
+const FROZEN: [&str; 20] = [
     "data",
     "lists",
     "programs",
@@ -20,6 +20,7 @@ const FROZEN: [&str; 18] = [
     "01cf7474",
     "f51e27e1",
     "c2d01f54",
+    "90aa8470",
     "api/src/release_7d59e481",
     "api/src/release_018ab02",
     "api/src/release_7362652c",
@@ -28,6 +29,7 @@ const FROZEN: [&str; 18] = [
     "api/src/release_01cf7474",
     "api/src/release_f51e27e1",
     "api/src/release_c2d01f54",
+    "api/src/release_90aa8470",
 ];
 
 /// A recording of format 1. It stays among the drill's, so that `./check replay` reads it.

@@ -25,6 +25,7 @@ pub fn run(program: &str) -> Result {
                 "01cf7474/data/files",
                 "f51e27e1/data/files",
                 "c2d01f54/data/files",
+                "90aa8470/data/files",
             ];
             return check_data(program, &folders);
         }
@@ -39,6 +40,7 @@ pub fn run(program: &str) -> Result {
                     "01cf7474/data/kinds",
                     "f51e27e1/data/kinds",
                     "c2d01f54/data/kinds",
+                    "90aa8470/data/kinds",
                 ],
             );
         }
@@ -51,14 +53,20 @@ pub fn run(program: &str) -> Result {
                     "01cf7474/data/slowest",
                     "f51e27e1/data/slowest",
                     "c2d01f54/data/slowest",
+                    "90aa8470/data/slowest",
                 ],
             );
         }
         "01cf7474/incident" => return check_data(program, &["01cf7474/data/incident"]),
         "f51e27e1/unserved" => {
-            return check_data(program, &["f51e27e1/data/unserved", "c2d01f54/data/unserved"]);
+            return check_data(
+                program,
+                &["f51e27e1/data/unserved", "c2d01f54/data/unserved", "90aa8470/data/unserved"],
+            );
         }
-        "c2d01f54/soak" => return check_data(program, &["c2d01f54/data/soak"]),
+        "c2d01f54/soak" => {
+            return check_data(program, &["c2d01f54/data/soak", "90aa8470/data/soak"]);
+        }
         "7d59e481/event_store" => command.args(["--for", "0s"]),
         // Any longer soak asserts that a snapshot is made within 250 ms of wall time.
         "7d59e481/history_soak" => command.arg("0"),
@@ -68,7 +76,7 @@ pub fn run(program: &str) -> Result {
             command.args(["--for", "0"]).env("LISTEN", "127.0.0.1:0");
             command.env_remove("HISTORY").env_remove("WEBHOOK").env_remove("OTLP")
         }
-        "7362652c/service" => {
+        "7362652c/service" | "90aa8470/service" => {
             command.args(["--for", "0"]).env_remove("METRICS_CONFIG");
             command.env("TACHOMETER_LISTENER_ADDRESS", "127.0.0.1:0")
         }

@@ -75,3 +75,12 @@ mod release_c2d01f54 {
     #[cfg(feature = "all")]
     mod all;
 }
+
+#[rustfmt::skip]
+mod release_90aa8470 {
+    mod none;
+    #[cfg(feature = "openraft")]
+    mod openraft;
+    #[cfg(feature = "all")]
+    mod all;
+}

@@ -1,0 +1,1 @@
+// Generated from commit 90aa8470. Do not edit.
