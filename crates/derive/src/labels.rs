@@ -2,8 +2,8 @@
 
 use crate::attributes::{Attributes, check_name, generated_at};
 use heck::{ToKebabCase as _, ToLowerCamelCase as _, ToShoutySnakeCase as _, ToSnakeCase as _};
-use proc_macro2::TokenStream;
-use quote::{quote, quote_spanned};
+use proc_macro2::{Group, Ident, TokenStream, TokenTree};
+use quote::{ToTokens as _, quote, quote_spanned};
 use syn::ext::IdentExt as _;
 use syn::spanned::Spanned as _;
 use syn::{
@@ -35,6 +35,29 @@ fn type_with(input: &DeriveInput, lifetime: TokenStream) -> TokenStream {
     if input.generics.params.is_empty() { quote!(#name) } else { quote!(#name<#lifetime>) }
 }
 
+/// Returns `tokens`, with `'static` in place of the lifetime of `input`.
+fn with_static(input: &DeriveInput, tokens: TokenStream) -> TokenStream {
+    let Some(parameter) = input.generics.lifetimes().next() else { return tokens };
+    let mut follows_apostrophe = false;
+    let mut replaced = TokenStream::new();
+    for token in tokens {
+        let is_apostrophe = matches!(&token, TokenTree::Punct(punct) if punct.as_char() == '\'');
+        replaced.extend([match token {
+            TokenTree::Ident(name) if follows_apostrophe && name == parameter.lifetime.ident => {
+                Ident::new("static", name.span()).into()
+            }
+            TokenTree::Group(group) => {
+                let mut inner = Group::new(group.delimiter(), with_static(input, group.stream()));
+                inner.set_span(group.span());
+                inner.into()
+            }
+            other => other,
+        }]);
+        follows_apostrophe = is_apostrophe;
+    }
+    replaced
+}
+
 /// Returns the name of the label of a type that is one label.
 fn label_name(input: &DeriveInput, attributes: &Attributes) -> Result<LitStr> {
     let default = input.ident.unraw().to_string().to_snake_case();
@@ -61,6 +84,7 @@ fn label_set(input: &DeriveInput, fields: &FieldsNamed) -> Result<TokenStream> {
         return Err(Error::new(input.ident.span(), "write a field for each label"));
     }
     let (mut names, mut keys, mut texts) = (Vec::new(), Vec::new(), Vec::new());
+    let mut types = Vec::new();
     for field in &fields.named {
         let identifier = field.ident.as_ref().expect("the fields are named");
         let attributes = Attributes::parse(&field.attrs, &["name"])?;
@@ -69,17 +93,17 @@ fn label_set(input: &DeriveInput, fields: &FieldsNamed) -> Result<TokenStream> {
         push_distinct(&mut names, name)?;
         let probe = quote!(#private::Probe(&__labels.#identifier));
         let span = generated_at(field.ty.span());
-        keys.push(quote_spanned!(span=> #probe.label_key()));
+        let ty = with_static(input, field.ty.to_token_stream());
+        keys.push(quote_spanned!(span=> #probe.label_key::<#ty>()));
         texts.push(quote_spanned!(span=> #probe.label_text()));
+        types.push(ty);
     }
 
-    let types = Vec::from_iter(fields.named.iter().map(|field| &field.ty));
-    let (name, values) = (&input.ident, type_with(input, quote!('__a)));
-    let (generics, arguments, _) = input.generics.split_for_impl();
+    let (labels, values) = (type_with(input, quote!('static)), type_with(input, quote!('__a)));
     let implement = |labels: TokenStream, values: TokenStream| {
         quote! {
             #[automatically_derived]
-            impl #generics #library::Labels for #labels where Self: 'static {
+            impl #library::Labels for #labels {
                 type Values<'__a> = #values;
                 const NAMES: &'static [&'static str] = &[#(#names),*];
                 const ENCODINGS: &'static [#private::Encoding] =
@@ -97,11 +121,11 @@ fn label_set(input: &DeriveInput, fields: &FieldsNamed) -> Result<TokenStream> {
         }
     };
     // A lookup that took either form would lose coercions and clear errors, so the family chooses.
-    let by_reference = implement(quote!(&'static #name #arguments), quote!(&'__a #values));
-    let by_value = implement(quote!(#name #arguments), values);
+    let by_reference = implement(quote!(&'static #labels), quote!(&'__a #values));
+    let by_value = implement(labels, values);
     Ok(quote! {
         const _: () = {
-            use #private::{Fallback as _, OptionFallback as _};
+            use #private::{Fallback as _, FallbackEncoding as _, OptionFallback as _};
             #by_value
             #by_reference
         };
@@ -167,16 +191,18 @@ fn displayed_value(input: &DeriveInput) -> Result<TokenStream> {
     let private = quote!(#library::__derive);
     let (name, borrowed) = (&input.ident, type_with(input, quote!('__a)));
     let (generics, arguments, _) = input.generics.split_for_impl();
+    let canonical = type_with(input, quote!('static));
     let this = quote_spanned!(generated_at(name.span())=> self);
     Ok(quote! {
         #[automatically_derived]
         impl #generics #private::Value for #name #arguments {
             type Borrowed<'__a> = #borrowed;
+            type Canonical = #canonical;
             const NAMES: &'static [&'static str] = &[#label];
-            const ENCODING: #private::Encoding = #private::Encoding::Digest;
+            const ENCODING: #private::Encoding = #private::Encoding::digest::<#canonical>();
             #[inline]
             fn label_key(&self) -> #private::Packed<'_> {
-                #private::digest(#this)
+                #private::digest::<#canonical>(#this)
             }
             fn label_text(&self) -> ::std::string::String {
                 #private::text_of(#this)

@@ -1,6 +1,8 @@
 //! The settings that a metric is registered with. Declarations, builders and `static` families
 //! collect them, and a registry applies them.
 
+use std::any::TypeId;
+use std::fmt;
 use std::time::Duration;
 use tachometer_model::{Buckets, Precision, Unit};
 
@@ -41,8 +43,24 @@ pub enum Encoding {
     /// As an index into this list of texts.
     OneOf(&'static [&'static str], DeclaredName),
     /// As a digest, from which the text cannot be recovered. A lookup that creates a series
-    /// supplies the text.
-    Digest,
+    /// supplies the text. Equal digests have equal texts, whichever types they come from.
+    Digest(DigestedType),
+}
+
+/// The type of a label that is stored as a digest.
+#[derive(Clone, Copy, Eq)]
+pub struct DigestedType(pub(crate) fn() -> TypeId);
+
+impl PartialEq for DigestedType {
+    fn eq(&self, other: &Self) -> bool {
+        self.0() == other.0()
+    }
+}
+
+impl fmt::Debug for DigestedType {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("..")
+    }
 }
 
 /// The name that an enum declares for its label, or an empty string. It does not affect keys, so

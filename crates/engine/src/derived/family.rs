@@ -227,7 +227,7 @@ impl<M: Element, L: Labels> FamilyOf<M, L> {
     /// Removes a series, and returns whether it existed; see
     /// [`Family::remove`](crate::Family::remove).
     pub fn remove(&self, labels: L::Values<'_>) -> bool {
-        self.table.family.remove(L::key(&labels).as_ref())
+        self.table.family.remove_formatted(L::key(&labels).as_ref(), &|| L::texts(&labels))
     }
 
     /// Removes all series whose label `label` is exported as `value`; see

@@ -1,16 +1,15 @@
 //! Turns the labels of a [`FamilyOf`](crate::FamilyOf) into the key of a series.
 //!
 //! Integers, enums and strings are their own keys. The key of any other value is a digest of its
-//! `Hash`, so its `Display` runs only when its series is created.
+//! type and its `Hash`, so its `Display` runs only when its series is created.
 
+use super::digest::{digest_of, type_bits};
 use crate::options::Encoding;
 use crate::registry::dynamic::key::Packed;
 use crate::{LabelEnum, LabelValue};
-use foldhash::SharedSeed;
-use foldhash::quality::SeedableRandomState;
 use std::borrow::Cow;
 use std::fmt::{Display, Write as _};
-use std::hash::{BuildHasher as _, Hash};
+use std::hash::Hash;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV4, SocketAddrV6};
 use std::num::NonZero;
 use std::sync::Arc;
@@ -27,9 +26,9 @@ use std::sync::Arc;
 /// | another enum or a tuple struct that derives `Labels` | its `Display` |
 /// | as a field of a struct, any other type with `Hash` and `Display` | its `Display` |
 ///
-/// The last two kinds are told apart by a 120-bit digest of their `Hash`, which must agree with
-/// their `Display`. Values that hash alike share a series. Values that only look alike also share
-/// one, but each counts towards the family's limit, and a warning is logged.
+/// The last two kinds are told apart by a 120-bit digest of their type and their `Hash`, which must
+/// agree with their `Display`. Values of one type that hash alike share a series. Values that only
+/// look alike also share one, but each counts towards the family's limit, and a warning is logged.
 ///
 /// A lookup takes a struct by value, so give it `&'a str` fields to avoid cloning a `String`. To look
 /// up a struct that you keep, declare `FamilyOf<Counter, &'static MyLabels>` and call `at(&labels)`.
@@ -81,6 +80,9 @@ pub trait Labels: 'static {
 pub trait Value {
     /// What a lookup takes in place of this type. It has the same encoding.
     type Borrowed<'a>: Value;
+    /// Stands for the types whose keys mean the same as this type's: usually the type itself, with
+    /// `'static` for its lifetime.
+    type Canonical: 'static;
     /// The name of the label, if the type gives one.
     const NAMES: &'static [&'static str] = &[];
     /// How the value is stored in a key.
@@ -103,20 +105,10 @@ pub trait Shown: Hash + Display {}
 #[diagnostic::do_not_recommend]
 impl<T: Hash + Display + ?Sized> Shown for T {}
 
-/// Returns the key of a value with [`Encoding::Digest`].
-#[inline]
-pub fn digest<T: Shown>(value: &T) -> Packed<'static> {
-    hash_twice(value)
-}
-
-#[inline]
-fn hash_twice(value: &impl Hash) -> Packed<'static> {
-    // Keys are not compared any further. The seeds differ between processes, so that values which
-    // collide cannot be prepared in advance.
-    const SEEDS: [u64; 2] = [0x243F_6A88_85A3_08D3, 0x1319_8A2E_0370_7344];
-    let hash =
-        |seed| SeedableRandomState::with_seed(seed, SharedSeed::global_random()).hash_one(value);
-    Packed::digest([hash(SEEDS[0]), hash(SEEDS[1])])
+/// Returns the key of a value with [`Encoding::Digest`]. `C` is its [`Value::Canonical`] type.
+#[inline(always)]
+pub fn digest<C: 'static>(value: &impl Shown) -> Packed<'static> {
+    digest_of::<C>(value)
 }
 
 /// Like `to_string`, but keeps what was written if formatting fails, instead of panicking.
@@ -128,6 +120,7 @@ pub fn text_of<T: Shown>(value: &T) -> String {
 
 impl<E: LabelEnum> Value for E {
     type Borrowed<'a> = E;
+    type Canonical = E;
     const NAMES: &'static [&'static str] = &[E::NAME];
     const ENCODING: Encoding = <E as LabelValue>::ENCODING;
     #[inline(always)]
@@ -141,9 +134,10 @@ impl<E: LabelEnum> Value for E {
 
 /// Implements [`Value`] for types that implement `Display`.
 macro_rules! values {
-    ($borrowed:ty, $encoding:expr, |$value:ident| $key:expr => $($type:ty),+) => {$(
+    ($borrowed:ty, $canonical:ty, $encoding:expr, |$value:ident| $key:expr => $($type:ty),+) => {$(
         impl Value for $type {
             type Borrowed<'a> = $borrowed;
+            type Canonical = $canonical;
             const ENCODING: Encoding = $encoding;
             #[inline(always)]
             fn label_key(&self) -> Packed<'_> {
@@ -157,21 +151,28 @@ macro_rules! values {
         }
     )+};
 }
-values!(Self, <Self as LabelValue>::ENCODING, |value| <Self as LabelValue>::pack(*value)
+values!(Self, Self, <Self as LabelValue>::ENCODING, |value| <Self as LabelValue>::pack(*value)
     => u8, u16, u32, u64, usize, i8, i16, i32, i64, isize, bool);
-values!(&'a str, Encoding::Text, |value| Packed::text(value)
+values!(&'a str, String, Encoding::Text, |value| Packed::text(value)
     => &str, String, Box<str>, Arc<str>, Cow<'_, str>);
-values!(Self, Encoding::Digest, |value| digest(value)
+values!(Self, Self, Encoding::digest::<Self>(), |value| digest_of::<Self>(value)
     => char, u128, i128, IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV4, SocketAddrV6,
        NonZero<u8>, NonZero<u16>, NonZero<u32>, NonZero<u64>, NonZero<usize>);
 
+/// An `Option` can share a family with any other digest. Its keys need no hashing, because a text
+/// means the same for every type, and a number only needs a mark of its type.
 impl<V: Value> Value for Option<V> {
     type Borrowed<'a> = Option<V::Borrowed<'a>>;
+    type Canonical = V::Canonical;
     const NAMES: &'static [&'static str] = V::NAMES;
-    const ENCODING: Encoding = Encoding::Digest;
-    #[inline]
+    const ENCODING: Encoding = Encoding::digest::<V::Canonical>();
+    #[inline(always)]
     fn label_key(&self) -> Packed<'_> {
-        hash_twice(&self.as_ref().map(|value| value.label_key().contents()))
+        let Some(value) = self else { return Packed::text("") };
+        if const { matches!(V::ENCODING, Encoding::Text | Encoding::Digest(_)) } {
+            return value.label_key();
+        }
+        value.label_key().of_type(type_bits::<V::Canonical>())
     }
     fn label_text(&self) -> String {
         self.as_ref().map(V::label_text).unwrap_or_default()
@@ -216,6 +217,8 @@ tuple!(A 0, B 1, C 2, D 3, E 4, F 5);
 
 /// Wraps a field of a struct of labels. The compiler prefers its inherent items, which exist if the
 /// field is a [`Value`], to those of [`Fallback`]. A type of another crate thus needs no wrapper.
+///
+/// The parameter `C` of `label_key` is the type of the field, with `'static` for its lifetime.
 #[derive(Debug)]
 pub struct Probe<R>(pub R);
 
@@ -224,7 +227,7 @@ impl<'k, V: Value> Probe<&'k V> {
     pub const ENCODING: Encoding = V::ENCODING;
 
     #[inline(always)]
-    pub fn label_key(self) -> Packed<'k> {
+    pub fn label_key<C>(self) -> Packed<'k> {
         self.0.label_key()
     }
 
@@ -233,12 +236,21 @@ impl<'k, V: Value> Probe<&'k V> {
     }
 }
 
-/// The items of a [`Probe`] whose field is not a [`Value`]. The methods take a reference, so that
+/// The encoding of a [`Probe`] whose field is not a [`Value`].
+#[allow(missing_docs)]
+pub trait FallbackEncoding {
+    const ENCODING: Encoding;
+}
+
+impl<T: 'static> FallbackEncoding for Probe<&T> {
+    const ENCODING: Encoding = Encoding::digest::<T>();
+}
+
+/// The methods of a [`Probe`] whose field is not a [`Value`]. They take a reference, so that
 /// the compiler prefers those of [`OptionFallback`].
 #[allow(missing_docs)]
 pub trait Fallback<T> {
-    const ENCODING: Encoding = Encoding::Digest;
-    fn label_key(&self) -> Packed<'static>
+    fn label_key<C: 'static>(&self) -> Packed<'static>
     where
         T: Shown;
     fn label_text(&self) -> String
@@ -248,11 +260,11 @@ pub trait Fallback<T> {
 
 impl<T> Fallback<T> for Probe<&T> {
     #[inline(always)]
-    fn label_key(&self) -> Packed<'static>
+    fn label_key<C: 'static>(&self) -> Packed<'static>
     where
         T: Shown,
     {
-        digest(self.0)
+        digest_of::<C>(self.0)
     }
 
     fn label_text(&self) -> String
@@ -266,7 +278,7 @@ impl<T> Fallback<T> for Probe<&T> {
 /// The methods of a [`Probe`] whose field is an `Option` of a type that is not a [`Value`].
 #[allow(missing_docs)]
 pub trait OptionFallback<T> {
-    fn label_key(self) -> Packed<'static>
+    fn label_key<C: 'static>(self) -> Packed<'static>
     where
         T: Shown;
     fn label_text(self) -> String
@@ -276,11 +288,11 @@ pub trait OptionFallback<T> {
 
 impl<T> OptionFallback<T> for Probe<&Option<T>> {
     #[inline(always)]
-    fn label_key(self) -> Packed<'static>
+    fn label_key<C: 'static>(self) -> Packed<'static>
     where
         T: Shown,
     {
-        hash_twice(self.0)
+        digest_of::<C>(self.0)
     }
 
     fn label_text(self) -> String

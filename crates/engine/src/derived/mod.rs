@@ -8,6 +8,7 @@
 mod buckets;
 mod check;
 mod description;
+mod digest;
 mod family;
 mod fields;
 pub(crate) mod global;
@@ -28,7 +29,9 @@ pub mod generated {
     pub use super::check::{Export, check, count, exports};
     pub use super::description::{Field, Handles, MetricField, Shape, Struct};
     pub use super::global::Node;
-    pub use super::labels::{Fallback, OptionFallback, Probe, Value, digest, text_of};
+    pub use super::labels::{
+        Fallback, FallbackEncoding, OptionFallback, Probe, Value, digest, text_of,
+    };
     pub use crate::options::Encoding;
     pub use crate::registry::dynamic::key::Packed;
 }

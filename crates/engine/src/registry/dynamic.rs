@@ -8,6 +8,7 @@
 //! the family as full, so that even a flood of new label values reaches that series without a lock.
 
 mod acquire;
+mod aliases;
 mod bloom_filter;
 #[cfg(feature = "derive")]
 mod derived;
@@ -32,6 +33,7 @@ use super::scope::Scope;
 use super::series_labels::SeriesLabels;
 use crate::Kind;
 use crate::options::Encoding;
+use aliases::Aliases;
 use bloom_filter::BloomFilter;
 use key::{Field, Packed, are_short, has_value, is_key, is_short_key};
 use once_cell::race::OnceBox;
@@ -180,6 +182,7 @@ impl Member {
 #[derive(Debug, Default)]
 struct MemberList {
     states: Vec<MemberState>,
+    aliases: Aliases,
     /// Counts the calls of [`DynamicFamily::request_full_sweep`], so that a sweep can detect a
     /// request that arrives while it runs.
     sweep_requests: u64,
@@ -321,7 +324,7 @@ impl DynamicFamily {
 
     /// Whether the text of some label cannot be recovered from a key.
     fn has_digests(&self) -> bool {
-        self.config.encodings.contains(&Encoding::Digest)
+        self.config.encodings.iter().any(|encoding| encoding.is_digest())
     }
 
     fn encoding(&self, index: usize) -> Encoding {
@@ -362,11 +365,14 @@ impl DynamicFamily {
         };
         let _setup = locks::setup();
         let mut members = self.lock();
-        for entry in &mut members.states {
+        let MemberList { states, aliases, .. } = &mut *members;
+        for entry in states {
             if has_label(entry) {
                 entry.is_forgotten = true;
                 // Clear `is_touched`, so that a sweep can tell if it is used after this call.
-                entry.member.is_touched.store(false, Ordering::Relaxed);
+                for member in aliases.keys_of(entry) {
+                    member.is_touched.store(false, Ordering::Relaxed);
+                }
             }
         }
         self.request_full_sweep(&mut members);
@@ -389,6 +395,7 @@ impl MemberList {
             moved.member.position.set(position);
         }
         table.remove(&entry.member);
+        self.aliases.remove(&entry, self.states.get(position), table);
         if self.states.len() < self.states.capacity() / 4 {
             self.states.shrink_to_fit();
         }

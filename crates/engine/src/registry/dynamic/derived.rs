@@ -3,6 +3,7 @@
 use super::key::{Packed, are_short};
 use super::{DynamicFamily, Member, Purpose};
 use crate::options::Encoding;
+use crate::registry::series_labels::SeriesLabels;
 use tachometer_kernel::record::InUpdate;
 
 impl DynamicFamily {
@@ -33,6 +34,36 @@ impl DynamicFamily {
                 true
             },
         )
+    }
+
+    /// Like [`Self::remove`], but also finds a series that only other values with the same texts
+    /// have used. `format` returns those texts.
+    pub(crate) fn remove_formatted(
+        &self,
+        values: &[Packed<'_>],
+        format: &dyn Fn() -> Vec<String>,
+    ) -> bool {
+        if self.remove(values) {
+            return true;
+        }
+        let Some(registry) = self.scope.registry().filter(|_| self.has_digests()) else {
+            return false;
+        };
+        let texts = format();
+        registry.unregister_with(|tables, removed| {
+            let own_labels = tables.interner.intern_pairs(&self.own_labels(&texts));
+            let labels = SeriesLabels::new(&self.constant_labels, &own_labels);
+            let metric = tables.families.get(self.name());
+            let Some(series) = metric.and_then(|metric| metric.live_series(labels)) else {
+                return false;
+            };
+            let mut members = self.lock();
+            let Some(position) = members.position_of(series) else { return false };
+            let entry = self.take_at(&mut members, position);
+            drop(members);
+            entry.end(tables, removed);
+            true
+        })
     }
 
     /// Creates a series for every combination of values, if all labels are enums or booleans. Does

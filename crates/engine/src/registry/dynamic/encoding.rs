@@ -16,6 +16,21 @@ impl Encoding {
         encodings.get(index).copied().unwrap_or(Encoding::Text)
     }
 
+    /// Returns the encoding of a label whose keys are digests of the type `T`.
+    #[cfg(feature = "derive")]
+    pub const fn digest<T: 'static>() -> Encoding {
+        Encoding::Digest(crate::options::DigestedType(std::any::TypeId::of::<T>))
+    }
+
+    pub(crate) const fn is_digest(self) -> bool {
+        matches!(self, Encoding::Digest(_))
+    }
+
+    /// Whether keys of both encodings can be in one family, because equal keys have equal texts.
+    pub(super) fn is_compatible(self, other: Encoding) -> bool {
+        self == other || self.is_digest() && other.is_digest()
+    }
+
     /// Returns the name that an enum declares for its label, or an empty string.
     pub(crate) const fn declared_name(self) -> &'static str {
         match self {
@@ -51,7 +66,7 @@ impl Encoding {
     /// Formats a [valid](Encoding::is_valid) value as text.
     pub(super) fn format(self, value: Packed<'_>) -> Cow<'_, str> {
         match self {
-            Encoding::Text | Encoding::Digest => value.as_text().into(),
+            Encoding::Text | Encoding::Digest(_) => value.as_text().into(),
             Encoding::Unsigned => value.as_number().to_string().into(),
             Encoding::Signed => value.as_number().cast_signed().to_string().into(),
             Encoding::OneOf(texts, _) => texts[value.as_number() as usize].into(),
@@ -63,7 +78,7 @@ impl Encoding {
     pub(super) fn parse(self, text: &str) -> Option<Packed<'_>> {
         let number = match self {
             Encoding::Text => return Some(Packed::text(text)),
-            Encoding::Digest => return None,
+            Encoding::Digest(_) => return None,
             Encoding::Unsigned => text.parse().ok()?,
             Encoding::Signed => text.parse::<i64>().ok()?.cast_unsigned(),
             Encoding::OneOf(texts, _) => texts.iter().position(|variant| *variant == text)? as u64,

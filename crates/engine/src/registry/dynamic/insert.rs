@@ -74,7 +74,6 @@ impl DynamicFamily {
                 && texts.iter().all(|text| text.len() <= MAX_LABEL_VALUE_BYTES)
                 && let Some(guard) = self.get_or_insert(values, &texts, purpose)
             {
-                self.log_shared_text(&guard, hash_of(values), &texts);
                 return Some(guard);
             }
         }
@@ -84,32 +83,6 @@ impl DynamicFamily {
         self.export_overflow();
         self.count_overflow(hash_of(values), values);
         Some(self.overflow.clone())
-    }
-
-    /// Logs, once, if `series`, which the key with `hash` has just got, also has another key.
-    fn log_shared_text(&self, series: &SlotGuard, hash: u64, texts: &[String]) {
-        let (registration, has_logged) = (series.registration(), &self.has_logged_shared_text);
-        // Relaxed: the flag publishes no other data.
-        if !registration.has(Flag::Adopted) || has_logged.load(Ordering::Relaxed) {
-            return;
-        }
-        let has_other_key = {
-            let _setup = locks::setup();
-            let members = self.lock();
-            members.states.iter().any(|other| {
-                other.member.hash != hash && Arc::ptr_eq(other.guard.registration(), registration)
-            })
-        };
-        if has_other_key && !has_logged.swap(true, Ordering::Relaxed) {
-            let message = format!(
-                "different label values of the family {:?} are all exported as {texts:?}; they \
-                 share a series, but each counts towards the limit of {}; make the labels' `Hash` \
-                 cover only what their `Display` shows, and use `None` for an empty value",
-                self.name(),
-                self.config.limit
-            );
-            log_message(Level::Warn, message);
-        }
     }
 
     /// Logs, once, that a lookup does not have one value for each label.
@@ -176,16 +149,22 @@ impl DynamicFamily {
         if self.has_digests() && texts.len() != values.len() {
             return None;
         }
-        let texts = values.iter().enumerate().map(|(index, value)| match self.encoding(index) {
-            Encoding::Digest => texts[index].as_str().into(),
+        let shown = values.iter().enumerate().map(|(index, value)| match self.encoding(index) {
+            Encoding::Digest(_) => texts[index].as_str().into(),
             encoding => encoding.format(*value),
         });
-        let own_labels = tables.interner.intern_pairs(&self.own_labels(&Vec::from_iter(texts)));
+        let own_labels = tables.interner.intern_pairs(&self.own_labels(&Vec::from_iter(shown)));
         let labels = SeriesLabels::new(&self.constant_labels, &own_labels);
         tables.evict(&self.definition.name, labels);
         let existing = tables.families[&self.definition.name].live_series(labels);
+        if existing.is_some_and(|series| self.add_alias(&mut members, series, values)) {
+            drop((members, tables, slots));
+            self.log_alias(texts);
+            return self.get_or_insert(values, texts, purpose);
+        }
         let is_adopted = existing.is_some();
-        let is_at_limit = members.states.len() >= self.config.limit;
+        let has_room_for_key = members.has_room_for_key(self.config.limit);
+        let is_at_limit = members.states.len() >= self.config.limit || !has_room_for_key;
         let guard = if is_at_limit {
             None
         } else if let Some(series) = existing {
@@ -201,7 +180,8 @@ impl DynamicFamily {
         // Without a slot, either the family is at its limit or the process has run out of slots.
         let Some(guard) = guard else {
             self.export_overflow_in(&mut tables);
-            self.is_full.store(true, Ordering::Release);
+            // While there is room for aliases, only its text shows whether a value has a series.
+            self.is_full.store(!(is_at_limit && has_room_for_key), Ordering::Release);
             self.lacks_slots.store(!is_at_limit, Ordering::Release);
             self.scope.request_sweep();
             return None;

@@ -90,11 +90,11 @@ impl<'a> Packed<'a> {
         Packed { words: [head << 8 | NUMBER as u64, tail], text: "" }
     }
 
-    /// Returns all that distinguishes the value from others.
+    /// Adds 56 bits that identify the type of a number, so that it can be among digests.
     #[cfg(feature = "derive")]
     #[inline(always)]
-    pub(crate) fn contents(self) -> ([u64; 2], &'a str) {
-        (self.words, self.text)
+    pub(crate) const fn of_type(self, type_bits: u64) -> Self {
+        Self::digest([type_bits, self.words[1]])
     }
 
     /// Returns the text of a value that was packed from a string, and an empty one for a number.
@@ -170,7 +170,7 @@ fn hash_any_length(text: &[u8]) -> u64 {
 
 /// Multiplies two words, and combines the halves of the product.
 #[inline(always)]
-fn fold(first: u64, second: u64) -> u64 {
+pub(crate) fn fold(first: u64, second: u64) -> u64 {
     let product = u128::from(first) * u128::from(second);
     product as u64 ^ (product >> 64) as u64
 }
@@ -192,7 +192,7 @@ pub(crate) fn hash_of(values: &[Packed<'_>]) -> u64 {
 }
 
 /// The key of `values`.
-fn key_of(values: &[Packed<'_>]) -> Box<[Field]> {
+pub(super) fn key_of(values: &[Packed<'_>]) -> Box<[Field]> {
     let mut key = Vec::with_capacity(values.len());
     for value in values {
         let [head, tail] = value.words.map(u128::from);

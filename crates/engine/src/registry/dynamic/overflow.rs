@@ -81,8 +81,11 @@ impl DynamicFamily {
             return;
         }
 
-        for entry in &self.lock().states {
-            if !entry.was_added_after_overflow || !filter.contains(entry.member.hash) {
+        let members = self.lock();
+        for entry in &members.states {
+            if !entry.was_added_after_overflow
+                || !members.aliases.keys_of(entry).any(|member| filter.contains(member.hash))
+            {
                 continue;
             }
             let slot = entry.guard.slot();

@@ -103,6 +103,7 @@ impl DynamicFamily {
             && let Some(existing) = family.dynamic_families.get((&labelled_view.scope).into())
         {
             existing.family.check_same_labels(label_names, options.encodings)?;
+            existing.family.add_label_type(options.encodings);
             existing.family.warn_if_options_differ(options);
             return Ok(existing.family.clone());
         }
@@ -143,14 +144,16 @@ impl DynamicFamily {
         Ok(dynamic_family)
     }
 
-    /// Checks that a later registration of the family has the same label names and types.
+    /// Checks that a later registration of the family has the same label names, and compatible
+    /// types.
     pub(in crate::registry) fn check_same_labels(
         &self,
         names: &[&str],
         encodings: &[Encoding],
     ) -> Result<(), Error> {
-        let has_same_encoding = |index| self.encoding(index) == Encoding::nth(encodings, index);
-        if *self.config.label_names == *names && (0..names.len()).all(has_same_encoding) {
+        let is_compatible =
+            |index| self.encoding(index).is_compatible(Encoding::nth(encodings, index));
+        if *self.config.label_names == *names && (0..names.len()).all(is_compatible) {
             return Ok(());
         }
         let existing = describe(&self.definition, &self.config.label_names, self.config.encodings);

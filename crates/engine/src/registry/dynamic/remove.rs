@@ -6,7 +6,7 @@
 
 use super::key::{Packed, is_key};
 use super::removals::ALL_MEMBERS;
-use super::{DynamicFamily, MemberState, hash_of};
+use super::{DynamicFamily, MemberList, MemberState, hash_of};
 use crate::Kind;
 use crate::registry::contents::ScopeContents;
 use crate::registry::registration::Flag;
@@ -92,9 +92,7 @@ impl DynamicFamily {
             for position in (0..members.states.len()).rev() {
                 let entry = &members.states[position];
                 if Arc::ptr_eq(entry.guard.series().0, registration) {
-                    self.is_full.store(false, Ordering::Relaxed);
-                    self.count_removal(entry.member.hash);
-                    members.remove(position, &self.table);
+                    self.take_at(&mut members, position);
                 }
             }
             return;
@@ -156,9 +154,16 @@ impl DynamicFamily {
     fn take_member(&self, values: &[Packed<'_>]) -> Option<MemberState> {
         let mut members = self.lock();
         let member = self.table.find(hash_of(values), |member| is_key(&member.key, values))?;
+        Some(self.take_at(&mut members, member.position.get()))
+    }
+
+    /// Like [`DynamicFamily::take_member`], for the member at `position`.
+    pub(super) fn take_at(&self, members: &mut MemberList, position: usize) -> MemberState {
         self.is_full.store(false, Ordering::Relaxed);
-        self.count_removal(member.hash);
-        Some(members.remove(member.position.get(), &self.table))
+        for member in members.aliases.keys_of(&members.states[position]) {
+            self.count_removal(member.hash);
+        }
+        members.remove(position, &self.table)
     }
 
     /// Like [`DynamicFamily::take_member`], for all members.
@@ -166,16 +171,18 @@ impl DynamicFamily {
         let mut members = self.lock();
         self.is_full.store(false, Ordering::Relaxed);
         self.count_removal(ALL_MEMBERS);
-        for entry in &members.states {
+        let states = std::mem::take(&mut members.states);
+        for entry in &states {
             self.table.remove(&entry.member);
+            members.aliases.remove(entry, None, &self.table);
         }
-        std::mem::take(&mut members.states)
+        states
     }
 }
 
 impl MemberState {
     /// Ends the series of a member that has left its family.
-    fn end(&self, tables: &mut Tables, removed: &mut RemovedItems) {
+    pub(super) fn end(&self, tables: &mut Tables, removed: &mut RemovedItems) {
         let (registration, _) = self.guard.series();
         // A series that was registered outside the family may be a member of other families too.
         // `Tables::end` also removes it from those families.

@@ -9,6 +9,7 @@
 //! had handles and they have all been dropped. A gauge that never had a handle stays until it is
 //! forgotten.
 
+use super::aliases::Aliases;
 use super::{DynamicFamily, MUST_SWEEP, Member, MemberList, MemberState, NO_REMOVALS};
 use crate::Kind;
 use crate::registry::Tables;
@@ -68,8 +69,8 @@ impl DynamicFamily {
             end = end.min(members.states.len());
             let start = end.saturating_sub(CHUNK_LEN);
             let mut expired = Vec::new();
-            for position in (start..end).rev() {
-                let entry = &mut members.states[position];
+            let MemberList { states, aliases, .. } = &mut *members;
+            for entry in states[start..end].iter_mut().rev() {
                 // A gauge that was registered outside the family keeps its value until it is
                 // unregistered.
                 if entry.is_adopted && self.definition.kind == Kind::Gauge {
@@ -82,10 +83,12 @@ impl DynamicFamily {
                         !entry.is_adopted && entry.guard.registration().notifies_scope();
                     all_await_handle_drop &= has_handle && will_notify;
                 }
-                match self.step(entry, context, has_handle, was_skipped) {
+                match self.step(entry, aliases, context, has_handle, was_skipped) {
                     ExpiryAction::Keep => {}
-                    ExpiryAction::Revoke => entry.member.lease.revoke(),
-                    ExpiryAction::Renew => entry.cancel_removal(),
+                    ExpiryAction::Revoke => {
+                        aliases.keys_of(entry).for_each(|member| member.lease.revoke());
+                    }
+                    ExpiryAction::Renew => renew(entry, aliases),
                     ExpiryAction::Unregister => expired.push(entry.member.clone()),
                 }
             }
@@ -112,13 +115,17 @@ impl DynamicFamily {
     fn step(
         &self,
         entry: &mut MemberState,
+        aliases: &Aliases,
         context: &SweepContext<'_>,
         has_handle: bool,
         was_skipped: bool,
     ) -> ExpiryAction {
         let kind = self.definition.kind;
         let value = context.count_of(&entry.guard);
-        let is_touched = entry.member.take_touched();
+        let mut is_touched = false;
+        for member in aliases.keys_of(entry) {
+            is_touched |= member.take_touched();
+        }
         let is_updated = match kind {
             Kind::Gauge => is_touched,
             _ if is_float(kind) => is_touched | entry.idle.update_count(value),
@@ -165,14 +172,17 @@ impl DynamicFamily {
             // Whether a newer series with the same labels is waiting to take the place of this one.
             let has_successor =
                 tables.families[&self.definition.name].waiting.newest(labels).is_some();
-            if has_successor || entry.guard.has_other_holders() || !member.lease.end() {
-                entry.cancel_removal();
+            if has_successor
+                || entry.guard.has_other_holders()
+                || !members.aliases.keys_of(entry).all(|member| member.lease.end())
+            {
+                renew(entry, &members.aliases);
                 continue;
             }
 
             self.is_full.store(false, Ordering::Relaxed);
             if entry.is_owned_by_handles || entry.is_forgotten {
-                self.count_removal(member.hash);
+                members.aliases.keys_of(entry).for_each(|member| self.count_removal(member.hash));
             }
             // The series' slots are freed once both the entry and the series have been dropped.
             let entry = members.remove(position, &self.table);
@@ -180,5 +190,13 @@ impl DynamicFamily {
             tables.remove(registration, labels);
             tables.scopes.remove_expired(registration);
         }
+    }
+}
+
+/// Cancels the removal of a series, and renews the leases of all its keys.
+fn renew(entry: &mut MemberState, aliases: &Aliases) {
+    entry.cancel_removal();
+    for member in aliases.keys_of(entry) {
+        member.lease.renew(entry.guard.slot() as u32);
     }
 }
