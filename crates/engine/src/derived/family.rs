@@ -255,20 +255,22 @@ impl<M: Element, L: Labels> fmt::Debug for FamilyOf<M, L> {
 }
 
 /// A series of a [`FamilyOf`], which is looked up when it is updated. It has the methods with which
-/// `M` records.
+/// `M` records. Leave out the parameter `V`.
 ///
 /// ```
 /// # fn example(calls: &tachometer::FamilyOf<tachometer::Timing, &'static str>) {
 /// let _stopwatch = calls.at("append").start();
 /// # }
 /// ```
+// The labels have a type parameter, because the compiler forgets that `L` is `'static` when it
+// checks whether a future is `Send`. It could then not resolve a field of the type `L::Values`.
 #[must_use = "the series is not looked up until a value is recorded"]
-pub struct LookupOf<'a, M, L: Labels> {
+pub struct LookupOf<'a, M, L: Labels, V = <L as Labels>::Values<'a>> {
     table: &'a SeriesTable,
-    labels: L::Values<'a>,
+    labels: V,
     /// Keeps a stopwatch from bringing back a series that was removed while it ran.
     reservation: SeriesReservation,
-    metric: PhantomData<fn() -> M>,
+    metric: PhantomData<fn() -> (M, L)>,
 }
 
 impl<M, L: Labels> fmt::Debug for LookupOf<'_, M, L> {
