@@ -1,7 +1,8 @@
 //! Applies [settings](super::settings) to a registry, and reads them.
 
-use super::Registry;
 use super::settings::{RegistrySettings, check_settings, narrowest_match};
+use super::{Registry, Tables};
+use crate::logging::{Level, log_message};
 use crate::{Buckets, Error, Kind, Precision};
 use tachometer_kernel::locks;
 
@@ -18,7 +19,7 @@ impl Registry {
     /// series limit is out of range.
     pub fn configure(&self, settings: RegistrySettings) -> Result<(), Error> {
         check_settings(&settings)?;
-        let _setup = locks::setup();
+        let setup = locks::setup();
         let mut tables = self.inner.lock();
         if tables.settings.configured == settings {
             return Ok(());
@@ -31,6 +32,21 @@ impl Registry {
             return Err(Error::InvalidSetting { setting: "registry settings", reason });
         }
         tables.settings.configured = settings;
+        // A float histogram does not make the settings final, and its bounds cannot change.
+        let configured = &tables.settings.configured.buckets;
+        let missed = tables.families.keys().find(|name| {
+            let bounds = float_buckets(&tables, name).zip(narrowest_match(configured, name));
+            bounds.is_some_and(|(registered, configured)| registered != configured)
+        });
+        let missed = missed.cloned();
+        drop((tables, setup));
+        if let Some(name) = missed {
+            let message = format!(
+                "ignored `buckets_of` for {name:?} and any other histogram that is already \
+                 registered; configure the registry before registering any metric in it"
+            );
+            log_message(Level::Warn, message);
+        }
         Ok(())
     }
 
@@ -63,4 +79,19 @@ pub fn configured_family_limit(registry: &Registry) -> usize {
 /// Returns the bounds that are configured for the histogram `name`, if any.
 pub fn configured_buckets(registry: &Registry, name: &str) -> Option<Buckets> {
     registry.inner.with_tables(|tables| narrowest_match(&tables.settings.configured.buckets, name))
+}
+
+/// Like [`configured_buckets`], for a float histogram. If one was registered before the settings
+/// were applied, this returns its bounds, so that it can still be registered again.
+pub(super) fn configured_float_buckets(registry: &Registry, name: &str) -> Option<Buckets> {
+    registry.inner.with_tables(|tables| {
+        let configured = narrowest_match(&tables.settings.configured.buckets, name)?;
+        Some(float_buckets(tables, name).unwrap_or(configured))
+    })
+}
+
+/// Returns the bounds of `name`, if the application has registered it as a float histogram.
+fn float_buckets(tables: &Tables, name: &str) -> Option<Buckets> {
+    let metric = tables.families.get(name).filter(|metric| !metric.is_imported)?;
+    (metric.definition.kind == Kind::FloatHistogram).then_some(metric.definition.buckets)
 }

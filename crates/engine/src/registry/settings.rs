@@ -75,6 +75,10 @@ impl RegistrySettings {
     /// Sets the exported bounds of the histograms that match `pattern`, overriding their own
     /// setting. See [`RegistrySettings::precision_of`] for the syntax of patterns. Use this to
     /// choose bounds for histograms that an adapter or a library registers.
+    ///
+    /// This applies to every kind of histogram that is registered afterwards, with or without
+    /// labels. Histograms of the `prometheus` packages, and those that are read from elsewhere,
+    /// keep their bounds.
     pub fn buckets_of(mut self, pattern: impl Into<String>, bounds: &[f64]) -> Self {
         let pattern = pattern.into();
         self.buckets.retain(|(other, _)| *other != pattern);

@@ -8,7 +8,7 @@ use crate::logging::{Level, log_message};
 use crate::options::{Encoding, Options};
 use crate::registry::allocation::Allocation;
 use crate::registry::bind::retry_after_reclaim;
-use crate::registry::configure::configured_buckets;
+use crate::registry::configure::{configured_buckets, configured_float_buckets};
 use crate::registry::family::DynamicFamilyEntry;
 use crate::registry::registration::Flag;
 use crate::registry::scope::Scope;
@@ -36,7 +36,8 @@ impl Options {
         let (name, help) = (name.into(), help.into());
         let precision = registry.precision_of(kind, &name, self.precision);
         if kind == Kind::FloatHistogram {
-            let bounds = self.buckets.bounds(self.unit);
+            let configured = configured_float_buckets(registry, &name);
+            let bounds = configured.unwrap_or(self.buckets).bounds(self.unit);
             return Definition { precision, ..explicit_definition(&name, &help, bounds) };
         }
         let configured =
