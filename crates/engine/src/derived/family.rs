@@ -99,8 +99,8 @@ impl Element for Timing {
 /// of a [`Family`](crate::Family).
 ///
 /// If all labels are enums or booleans, every series is exported at zero from the registration on,
-/// unless they would exceed the limit or the family has an expiry. Otherwise a series appears when
-/// it is first used.
+/// unless they would exceed the limit, the family has an expiry, or the struct of labels has
+/// `#[metrics(start_at_zero = false)]`. Otherwise a series appears when it is first used.
 ///
 /// ```
 /// use tachometer::{Counter, FamilyOf, Labels, Metrics, Registry};
@@ -160,7 +160,6 @@ impl SeriesTable {
             _ => {}
         }
         let family = metric.register_dynamic(kind, encodings.len())?;
-        family.create_all_members();
         Ok(SeriesTable { bounds: Bounds::for_definition(family.definition()), family, kind })
     }
 }
@@ -183,6 +182,9 @@ impl<M: Element, L: Labels> BundleField for FamilyOf<M, L> {
     fn register(mut metric: MetricBuilder<'_>) -> Result<Self, Error> {
         let kind = if M::IS_TIMING { timing_kind(&mut metric.options) } else { M::KIND };
         let table = SeriesTable::register(metric, kind, L::NAMES, L::ENCODINGS)?;
+        if L::STARTS_AT_ZERO {
+            table.family.create_all_members();
+        }
         Ok(FamilyOf { table, types: PhantomData })
     }
 

@@ -24,11 +24,13 @@ use std::sync::Arc;
 /// | `Option` of a value | the value, or no label |
 /// | an enum without fields that derives `Labels`, or another [`LabelEnum`] | the text of its variant |
 /// | another enum or a tuple struct that derives `Labels` | its `Display` |
+/// | as a field with `#[metrics(flatten)]`, another struct of labels | its own labels |
 /// | as a field of a struct, any other type with `Hash` and `Display` | its `Display` |
 ///
-/// The last two kinds are told apart by a 120-bit digest of their type and their `Hash`, which must
-/// agree with their `Display`. Values of one type that hash alike share a series. Values that only
-/// look alike also share one, but each counts towards the family's limit, and a warning is logged.
+/// Values that are exported as their `Display` are told apart by a 120-bit digest of their type and
+/// their `Hash`, which must agree with their `Display`. Values of one type that hash alike share a
+/// series. Values that only look alike also share one, but each counts towards the family's limit,
+/// and a warning is logged.
 ///
 /// A lookup takes a struct by value, so give it `&'a str` fields to avoid cloning a `String`. To look
 /// up a struct that you keep, declare `FamilyOf<Counter, &'static MyLabels>` and call `at(&labels)`.
@@ -56,7 +58,8 @@ use std::sync::Arc;
 /// ```
 #[diagnostic::on_unimplemented(
     message = "`{Self}` cannot be the labels of a family",
-    note = "write `#[derive(Labels)]` before a type of your own, or put the type in a struct that has it"
+    note = "write `#[derive(Labels)]` before a type of your own, or put the type in a struct that has it",
+    note = "to add labels to a struct of labels, make it a `#[metrics(flatten)]` field of another"
 )]
 pub trait Labels: 'static {
     /// What a lookup takes: this type, with any lifetime in place of `'static`.
@@ -66,10 +69,37 @@ pub trait Labels: 'static {
     const NAMES: &'static [&'static str];
     #[doc(hidden)]
     const ENCODINGS: &'static [Encoding];
+    /// Whether a family whose labels are all enums creates its series when it is registered.
+    #[doc(hidden)]
+    const STARTS_AT_ZERO: bool = true;
     #[doc(hidden)]
     fn key<'k>(values: &'k Self::Values<'_>) -> impl AsRef<[Packed<'k>]>;
     #[doc(hidden)]
     fn texts(values: &Self::Values<'_>) -> Vec<String>;
+}
+
+/// A struct that derives [`Labels`], or a reference to one.
+#[diagnostic::on_unimplemented(
+    message = "`{Self}` is not a struct of labels",
+    label = "remove `flatten`, or write a struct with named fields and `#[derive(Labels)]`"
+)]
+pub trait LabelStruct {
+    /// The type itself.
+    type Labels: Labels;
+}
+
+/// Concatenates `parts`, which have `N` items in all. The first part is not empty.
+#[inline(always)]
+pub const fn join<T: Copy, const N: usize>(parts: &[&[T]]) -> [T; N] {
+    let mut joined = [parts[0][0]; N];
+    let (mut index, mut len) = (0, 0);
+    while index < parts.len() {
+        let part = parts[index];
+        joined.split_at_mut(len).1.split_at_mut(part.len()).0.copy_from_slice(part);
+        len += part.len();
+        index += 1;
+    }
+    joined
 }
 
 /// The value of one label.
@@ -96,7 +126,7 @@ pub trait Value {
 /// A type whose values can be told apart and exported.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` cannot be the value of a label",
-    label = "implement `Hash` and `Display` for this type",
+    label = "implement `Hash` and `Display` for this type, or write `#[metrics(flatten)]` if it is a struct of labels",
     note = "if the type is of another crate, implement them for a tuple struct that wraps it",
     note = "an enum without fields can have `#[derive(Clone, Copy, Labels)]` instead"
 )]

@@ -30,7 +30,8 @@ pub mod generated {
     pub use super::description::{Field, Handles, MetricField, Shape, Struct};
     pub use super::global::Node;
     pub use super::labels::{
-        Fallback, FallbackEncoding, OptionFallback, Probe, Value, digest, text_of,
+        Fallback, FallbackEncoding, LabelStruct, OptionFallback, Probe, Value, digest, join,
+        text_of,
     };
     pub use crate::options::Encoding;
     pub use crate::registry::dynamic::key::Packed;
