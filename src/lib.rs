@@ -9,11 +9,10 @@
 //! example below needs no feature, so it starts an [`Engine`] and reads a snapshot itself:
 //!
 //! ```
-//! use tachometer::{Counter, Engine, Histogram, Unit};
+//! use tachometer::{Counter, Engine, Timing};
 //!
 //! static JOBS: Counter = Counter::new("jobs_total", "Jobs done.");
-//! static DURATION: Histogram =
-//!     Histogram::new("job_duration_seconds", "Time per job.").unit(Unit::Nanoseconds);
+//! static DURATION: Timing = Timing::new("job_duration_seconds", "Time per job.");
 //!
 //! let engine = Engine::builder().start()?; // one background thread, a snapshot every second
 //! let timer = DURATION.start();
@@ -30,13 +29,19 @@
 //!
 //! | To | Use |
 //! |---|---|
-//! | Serve metrics, alerts and a dashboard | [`start`], which returns a [`Monitor`] |
-//! | Declare a struct of metrics | `#[derive(Metrics)]`, with the feature `derive` |
 //! | Count events | [`Counter`] |
-//! | Report a current value | [`Gauge`] |
-//! | Measure latencies or sizes | [`Histogram`], with a [`Unit`] and a [`Timer`] |
-//! | Add labels | [`Family`] |
-//! | Create metrics at run time | [`Registry`] |
+//! | Count work in progress | [`UpDownCounter`] |
+//! | Report a current value | [`IntGauge`], or [`Gauge`] for fractions |
+//! | Measure durations | [`Timing`] |
+//! | Measure sizes | [`Histogram`], or [`IntHistogram`] for exact buckets |
+//! | Add labels to any of these | [`FamilyOf`] |
+//!
+//! Each of these can be a `static`, a field of a struct with `#[derive(Metrics)]`, or a value from
+//! [`Registry::metric`]. Then:
+//!
+//! | Next | Use |
+//! |---|---|
+//! | Serve metrics, alerts and a dashboard | [`start`], which returns a [`Monitor`] |
 //! | Keep a thread's updates off the slow paths | [`prepare_thread`] |
 //! | Read metrics in the program | [`Engine`] and [`Snapshot`] |
 //!
@@ -46,12 +51,12 @@
 //!
 //! | Purpose | Items |
 //! |---|---|
-//! | More types of metric | [`UpDownCounter`], [`PeakGauge`], [`StateSet`], [`Summary`], [`FloatCounter`], [`FloatHistogram`] |
-//! | Options of a metric | [`MetricBuilder`], [`Buckets`], [`Precision`], [`Combine`], [`SummarySettings`] |
-//! | Labels from enums | [`labels!`], [`EnumFamily`], [`LabelEnum`], [`EnumLabels`] |
-//! | Other labels | [`TypedFamily`], [`TypedLabels`], [`LabelValue`], [`LabelSet`], [`Lookup`], [`Metric`], [`FloatFamily`], [`FloatMetric`] |
+//! | More types of metric | [`PeakGauge`], [`StateSet`], [`Summary`], [`FloatCounter`], [`FloatHistogram`] |
+//! | Options of a metric | [`MetricBuilder`], [`Unit`], [`Buckets`], [`exponential_buckets`], [`linear_buckets`], [`Precision`], [`Combine`], [`SummarySettings`] |
+//! | Labels | [`Labels`](trait@Labels), [`LookupOf`] |
+//! | Labels that need no hashing | [`labels!`], [`EnumFamily`], [`LabelEnum`], [`EnumLabels`] |
 //! | Borrowed handles | [`CounterRef`], [`UpDownCounterRef`], [`GaugeRef`], [`HistogramRef`] |
-//! | Timing and sampling | [`OwnedTimer`], [`LookupTimer`], [`Stamp`], [`SampledTimer`], [`Sampler`] |
+//! | Timers, guards and sampling | [`Stopwatch`], [`Timer`], [`OwnedTimer`], [`GaugeGuard`], [`Stamp`], [`SampledTimer`], [`Sampler`] |
 //! | Slow and stuck operations | [`Stages`], [`StageTimer`], [`SlowOperation`], [`Operations`], [`Operation`] |
 //! | Updates that belong together | [`group`], [`Group`], [`Straggler`] |
 //! | Bundles of metrics, panels and alerts | [`bundle!`], [`BundleField`], [`Unregister`], [`declare`], [`catalogue`] |
@@ -66,7 +71,7 @@
 //!
 //! | Purpose | Feature | Items |
 //! |---|---|---|
-//! | Structs of metrics | `derive` | `Metrics`, `global!`, `Global`, `Labels`, `FamilyOf`, `LookupOf`, `IntGauge`, `GaugeGuard`, `IntHistogram`, `Timing`, `Stopwatch`, `exponential_buckets`, `linear_buckets` |
+//! | Structs of metrics | `derive` | `Metrics`, `global!`, `Global`, `#[derive(Labels)]` |
 //! | Starting with options | `start`, `config` | `MonitorBuilder`, `start_from_file`, `StartError`, `config` |
 //! | Serving HTTP | `http` | `Listener`, `ListenerBuilder`, `serve` |
 //! | History and PromQL | `history`, `promql` | `History`, `history`, `query` |
@@ -82,10 +87,9 @@
 //!
 //! # Recording
 //!
-//! Declare a [`Counter`], [`UpDownCounter`], [`Gauge`] or [`Histogram`] as a `static`, which
-//! registers itself in [`Registry::global`] on first use. If each instance of a component needs
-//! its own series, call [`Registry::metric`] on a [scope](Registry::scope) instead, and
-//! [unregister](Registry::unregister) the scope when the component goes away.
+//! A `static` metric registers itself in [`Registry::global`] on first use. If each instance of a
+//! component needs its own series, call [`Registry::metric`] on a [scope](Registry::scope) instead,
+//! and [unregister](Registry::unregister) the scope when the component goes away.
 //!
 //! Handles can be cloned and sent to other threads. Recording returns no errors and does not panic.
 //! After [`prepare_thread`], updating an existing series takes no lock, does not allocate and makes
@@ -119,7 +123,7 @@
 //! # Fork
 //!
 //! In a forked child, all metrics start from zero, including gauges, and no operations are in
-//! progress. The child's updates do not reach the parent. Engines inherited from the parent do
+//! progress. Inherited guards subtract nothing. The child's updates do not reach the parent. Engines inherited from the parent do
 //! nothing in the child. It can record, register metrics and start its own engine, which calls the
 //! inherited collectors. It must not use inherited snapshots, exporters or Raft adapters, or a lock
 //! of your own that a callback may have held.
@@ -157,8 +161,8 @@
 //! Apart from `Monitor`, this crate contains only documentation and re-exports. The hot path, from
 //! [`Counter::inc`] to the addition in memory, is in three files of the repository:
 //!
-//! 1. `crates/engine/src/record/counter.rs` has the handle, which passes the counter's position in
-//!    the shards to the `kernel` crate.
+//! 1. `crates/engine/src/record/methods.rs` has the method, whose handle passes the counter's
+//!    position in the shards to the `kernel` crate.
 //! 2. `crates/kernel/src/record/fast.rs` marks the thread as updating, and checks that the
 //!    shard's current buffer accepts updates.
 //! 3. `crates/kernel/src/buffer/scalars.rs` adds to the counter in that buffer.
@@ -276,12 +280,14 @@ pub use tachometer_engine::{
     ExplicitBuckets, FloatCounter, FloatFamily, FloatHistogram, FloatMetric, LookupTimer,
     OwnedTimer,
 };
-#[cfg(feature = "derive")]
 #[doc(inline)]
 pub use tachometer_engine::{
-    FamilyOf, GaugeGuard, Global, IntGauge, IntHistogram, Labels, LookupOf, Metrics, Stopwatch,
-    Timing, exponential_buckets, global, linear_buckets,
+    FamilyOf, GaugeGuard, IntGauge, IntHistogram, Labels, LookupOf, Stopwatch, Timing,
+    exponential_buckets, linear_buckets,
 };
+#[cfg(feature = "derive")]
+#[doc(inline)]
+pub use tachometer_engine::{Global, Metrics, global};
 #[doc(inline)]
 pub use tachometer_engine::{Operation, Operations};
 #[doc(inline)]

@@ -296,8 +296,7 @@ fn families(t: &mut Table) -> Fallible {
         black_box(f).at_slice(&names()).expect("two values").inc();
     });
     t.add("family_dynamic_handle", once, move |_| black_box(f).handle(names()).inc());
-    t.add("family_dynamic_clone", once, move |_| black_box(f).clone().at(names()).inc())
-        .allocations = 1;
+    t.add("family_dynamic_clone", once, move |_| black_box(f).clone().at(names()).inc());
     let hour = Duration::from_secs(3_600);
     let f: &Family<Counter, 2> = keep(metric("c_total").expire_after(hour).family(keys)?);
     t.add("family_dynamic_expiring", Adds("c_total", 1), move |_| black_box(f).at(names()).inc());
@@ -323,8 +322,7 @@ fn families(t: &mut Table) -> Fallible {
     let once = Adds("d_total", 1);
     t.add("family_typed", once, move |_| black_box(f).at(typed()).inc());
     t.add("family_typed_handle", once, move |_| black_box(f).handle(typed()).inc());
-    t.add("family_typed_clone", once, move |_| black_box(f).clone().at(typed()).inc())
-        .allocations = 1;
+    t.add("family_typed_clone", once, move |_| black_box(f).clone().at(typed()).inc());
     let f = keep(timed("d_seconds").typed_family::<Histogram, (u64, Outcome)>(keys)?);
     t.add("family_typed_timer", Adds("d_seconds", 1), move |_| _ = f.at(typed()).start().stop());
     Ok(())
@@ -389,6 +387,10 @@ struct Derived {
     /// The same in exact buckets.
     #[metrics(buckets = BOUNDS)]
     exact_calls: FamilyOf<Timing, Sent>,
+    /// Work in progress.
+    open: UpDownCounter,
+    /// The same by a struct of labels.
+    open_calls: FamilyOf<UpDownCounter, Sent>,
 }
 
 /// The fields of a derived struct, where they differ from the handles above.
@@ -428,6 +430,30 @@ fn derived(t: &mut Table) -> Fallible {
     });
     t.add("derived_family_exact", Adds("derived_exact_calls_seconds", 1), move |i| {
         black_box(m).exact_calls.at(sent()).record(nanos(i));
+    });
+    let once = Adds("derived_exact_calls_seconds", 1);
+    t.add("derived_family_exact_timer", once, move |_| {
+        black_box(m).exact_calls.at(sent()).start().stop();
+    });
+    t.add("derived_family_exact_future", once, move |_| {
+        poll(black_box(m).exact_calls.at(sent()).time_future(async {}));
+    });
+    t.add("derived_exact_future", Adds("derived_exact_seconds", 1), move |_| {
+        poll(black_box(m).exact.time_future(async {}));
+    });
+    // Each of these leaves one behind, so that its effect can be checked.
+    t.add("derived_gauge_inc_and_dec", Adds("derived_level", 1), move |_| {
+        black_box(m).level.add(2);
+        m.level.dec();
+    });
+    t.add("derived_up_down_track", Adds("derived_open", 1), move |_| {
+        let _guard = black_box(m).open.track(5);
+        m.open.inc();
+    });
+    let lasting = keep(m.open_calls.handle(sent()));
+    t.add("derived_family_track", Adds("derived_open_calls", 1), move |_| {
+        let _guard = black_box(m).open_calls.at(sent()).track(5);
+        lasting.inc();
     });
     Ok(())
 }

@@ -65,34 +65,36 @@ pub use crate::declaration::Combine;
 #[doc(hidden)]
 pub use crate::derived::generated as __derive;
 #[cfg(feature = "derive")]
-pub use crate::derived::{
-    FamilyOf, GaugeGuard, Global, IntGauge, IntHistogram, Labels, LookupOf, Metrics, Stopwatch,
-    Timing, exponential_buckets, linear_buckets,
-};
+pub use crate::derived::{Global, Metrics};
 pub use crate::peaks::{PeakGauge, Peaks};
 pub use crate::process::{ProcessSettings, barrier_mode};
 pub use crate::record::builder::MetricBuilder;
 pub use crate::record::bundle::{BundleField, Unregister};
+pub use crate::record::computed_buckets::{exponential_buckets, linear_buckets};
 pub use crate::record::counter::{Counter, CounterRef};
 pub use crate::record::family::Metric;
 pub use crate::record::family::dynamic::Family;
 pub use crate::record::family::enums::{EnumFamily, EnumLabels, LabelEnum};
 pub use crate::record::family::label_set::LabelSet;
+pub use crate::record::family::labels::Labels;
 pub use crate::record::family::lookup::Lookup;
+pub use crate::record::family::of::{FamilyOf, LookupOf};
 pub use crate::record::family::typed::TypedFamily;
 pub use crate::record::family::typed_labels::{LabelValue, TypedLabels};
 pub use crate::record::float::family::{FloatFamily, FloatMetric};
-pub use crate::record::float::handles::{FloatCounter, FloatHistogram};
-pub use crate::record::gauge::{Gauge, GaugeRef};
+pub use crate::record::float::handles::{FloatCounter, FloatHistogram, IntHistogram};
+pub use crate::record::gauge::{Gauge, GaugeRef, IntGauge};
 pub use crate::record::group::{Group, group};
+pub use crate::record::guard::GaugeGuard;
 pub use crate::record::histogram::{Histogram, HistogramRef};
 pub use crate::record::operations::{Operation, Operations};
-pub use crate::record::owned_timer::{LookupTimer, OwnedTimer};
 pub use crate::record::prepare::prepare_thread;
+pub use crate::record::sampled::SampledTimer;
 pub use crate::record::sampler::Sampler;
 pub use crate::record::stages::{StageTimer, Stages};
 pub use crate::record::state_set::StateSet;
-pub use crate::record::timer::{SampledTimer, Timer};
+pub use crate::record::timer::{LookupTimer, OwnedTimer, Stopwatch, Timer};
+pub use crate::record::timing::Timing;
 pub use crate::record::updown::{UpDownCounter, UpDownCounterRef};
 pub use crate::registry::{Collector, Registry, RegistrySettings, Rejected, WeakRegistry};
 pub use crate::summary::{Summary, SummarySettings};

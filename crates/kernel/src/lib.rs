@@ -150,6 +150,6 @@ use model::sizes;
 pub use platform::clock::{monotonic, process_time, thread_time, uptime};
 pub use platform::thread::HAS_THREADS;
 pub use platform::time;
-pub use retired::retire;
+pub use retired::{retire, retire_with_keeper};
 pub use shared::Statistic;
 pub use sync::spawning::spawn_thread;

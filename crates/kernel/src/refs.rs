@@ -4,7 +4,7 @@
 //! writes its thread's [table](crate::ref_table) instead, and adding the tables up is left to the
 //! rare question of whether something is still in use.
 //!
-//! - A [`SlotRef`] keeps a histogram's slot from being reused. A [cut](crate::cut) leaves a retired
+//! - A [`SlotRef`] keeps a series' slot from being reused. A [cut](crate::cut) leaves a retired
 //!   slot alone for as long as it has such a reference.
 //! - A [`Ref`] keeps the value of an [`Owner`] alive. If the owner goes first, the value becomes an
 //!   *orphan*, which [`drop_orphans`] drops after its last reference.
@@ -24,10 +24,12 @@
 use crate::domain::domain;
 use crate::record::{list_ref_table, with_ref_table};
 use crate::ref_table::Entry;
+use crate::retired::drop_later;
 use crate::slots::{Class, SlotRange};
 use crate::sync::fork_lock::ForkLock;
 use crate::sync::weaken::{Site, is_weakened};
 use crate::sync::{Ordering, fence};
+use std::any::Any;
 use std::fmt;
 use std::ops::Deref;
 use std::ptr::NonNull;
@@ -81,13 +83,34 @@ impl Drop for Counted {
     }
 }
 
-/// The key of a histogram's slot. It is odd, and so differs from the address of any `Arc`'s value.
-#[inline(always)]
-fn key_of_slot(slot: usize) -> u64 {
-    2 * slot as u64 + 1
+/// A slot among the scalars or among the histograms.
+#[derive(Clone, Copy, Debug)]
+#[allow(missing_docs)]
+pub enum Slot {
+    Scalar(u32),
+    Histogram(u32),
 }
 
-/// Keeps a histogram's slot from being reused, even after it is [retired](crate::retire).
+impl Slot {
+    /// Returns the slot with the index `slot` among those of `class`.
+    pub fn of(class: Class, slot: usize) -> Slot {
+        match class {
+            Class::Scalar => Slot::Scalar(slot as u32),
+            Class::Histogram(_) => Slot::Histogram(slot as u32),
+        }
+    }
+
+    /// The key is odd, and so differs from the address of any `Arc`'s value.
+    #[inline(always)]
+    fn key(self) -> u64 {
+        match self {
+            Slot::Scalar(slot) => 4 * u64::from(slot) + 3,
+            Slot::Histogram(slot) => 4 * u64::from(slot) + 1,
+        }
+    }
+}
+
+/// Keeps a slot from being reused, even after it is [retired](crate::retire).
 #[derive(Debug)]
 pub struct SlotRef {
     _counted: Counted,
@@ -97,23 +120,42 @@ impl SlotRef {
     /// Refers to `slot`, which must not be retired before this returns. Returns `None` if the thread
     /// cannot count the reference.
     #[inline(always)]
-    pub fn new(slot: u32) -> Option<SlotRef> {
-        Some(SlotRef { _counted: Counted::new(key_of_slot(slot as usize))? })
+    pub fn new(slot: Slot) -> Option<SlotRef> {
+        Some(SlotRef { _counted: Counted::new(slot.key())? })
     }
 
-    /// Whether the histogram in `slot` has a reference. This includes each one that was taken
-    /// through a handle whose drop the caller has seen, even by a relaxed load.
-    pub fn exists(slot: usize) -> bool {
+    /// Like [`SlotRef::new`], but also returns `None` if the thread has no table yet. It can
+    /// therefore be called inside an update.
+    #[inline(always)]
+    pub fn try_new(slot: Slot) -> Option<SlotRef> {
+        Some(SlotRef { _counted: Counted::in_listed_table(slot.key())? })
+    }
+
+    /// Whether `slot` has a reference. This includes each one that was taken through a handle whose
+    /// drop the caller has seen, even by a relaxed load.
+    pub fn exists(slot: Slot) -> bool {
         // Acquire: pairs with the release by which an `Arc` is dropped.
         fence(Ordering::Acquire);
-        domain().ref_tables.count(key_of_slot(slot)) > 0
+        domain().ref_tables.count(slot.key()) > 0
     }
 
     /// Whether any slot of a retired range has a reference.
     pub(crate) fn exists_in(range: SlotRange) -> bool {
-        range.class != Class::Scalar
-            && (range.slot..range.slot + range.len).any(SlotRef::exists)
+        (range.slot..range.slot + range.len)
+            .any(|slot| SlotRef::exists(Slot::of(range.class, slot)))
             && !is_weakened(Site::RefKeepsSlot)
+    }
+}
+
+/// Drops `owner`, which retires its slots, once the updates that are in progress have ended. Call
+/// this after removing those slots from a [table](crate::table).
+///
+/// An update that has found the slots in the table may then [take references](SlotRef::try_new) to
+/// them. The cut that drops `owner` has waited for that update, so the references are taken before
+/// the slots are retired.
+pub fn drop_after_lookups(owner: Box<dyn Any + Send>) {
+    if !is_weakened(Site::RefAfterLookup) {
+        drop_later(owner);
     }
 }
 

@@ -5,9 +5,17 @@ use crate::slots::SlotRange;
 use crate::sync::fork_lock::ForkLock;
 use std::any::Any;
 
+/// A retired range of slots.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct RetiredRange {
+    pub(crate) range: SlotRange,
+    /// The slots whose references keep `range` from being reused. They are usually the same.
+    pub(crate) keeper: SlotRange,
+}
+
 #[derive(Debug, Default)]
 pub(crate) struct Retired {
-    pub(crate) slots: Vec<SlotRange>,
+    pub(crate) slots: Vec<RetiredRange>,
     pub(crate) memory: Vec<Box<dyn Any + Send>>,
 }
 
@@ -45,7 +53,13 @@ impl PerModel {
 /// Retires a range of slots. An update that begins after this call may use them only while its
 /// thread holds a [`SlotRef`](crate::refs::SlotRef).
 pub fn retire(range: SlotRange) {
-    RETIRED.lock().slots.push(range);
+    retire_with_keeper(range, range);
+}
+
+/// Like [`retire`], for slots that are used with a reference to one of the slots of `keeper`. A series
+/// that has slots of two classes then needs only one reference.
+pub fn retire_with_keeper(range: SlotRange, keeper: SlotRange) {
+    RETIRED.lock().slots.push(RetiredRange { range, keeper });
 }
 
 /// Drops `memory` once the updates that are in progress have ended.

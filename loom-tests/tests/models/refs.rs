@@ -9,8 +9,10 @@ use loom_tests::Start::{self, Cold, Shardless, Warm};
 use loom_tests::{Kind, Process, SCALARS, Series, Thread, assert_reachable, finish};
 use std::sync::Arc;
 use tachometer_kernel::cohorts::Cohorts;
-use tachometer_kernel::refs::{Owner, SlotRef, drop_orphans};
+use tachometer_kernel::record::FastAccess;
+use tachometer_kernel::refs::{Owner, Slot, SlotRef, drop_after_lookups, drop_orphans};
 use tachometer_kernel::retire;
+use tachometer_kernel::table::{Hashed, Table};
 
 /// Whether a [`Value`] has been dropped. Loom reports any race on it.
 #[derive(Default)]
@@ -144,7 +146,7 @@ fn first_references() {
 fn slot_is_retired(start: Start) {
     let (mut process, [old]) = Process::new(SCALARS, [Kind::Histogram]);
     let mut thread = Thread::new(&mut process, Warm);
-    let reference = thread.run(|| SlotRef::new(old.slot)).expect("a free entry");
+    let reference = thread.run(|| SlotRef::new(Slot::Histogram(old.slot))).expect("a free entry");
     if start != Warm {
         thread = Thread::new(&mut process, start);
     }
@@ -164,6 +166,56 @@ fn slot_is_retired(start: Start) {
     process.assert_totals(&[(new, 0)]);
     let last = Series::register(&mut process.slots, Kind::Histogram);
     assert!(new == old || last == old, "the slot is never reused");
+}
+
+/// The entry of a table that leads to a series.
+struct Member(Series);
+
+impl Hashed for Member {
+    fn hash(&self) -> u64 {
+        0
+    }
+}
+
+/// Retires the slot of a series when it is dropped.
+struct SlotOwner(Series);
+
+impl Drop for SlotOwner {
+    fn drop(&mut self) {
+        retire(self.0.range());
+    }
+}
+
+/// A thread looks a series up and takes a reference for a guard, while the series is removed. The
+/// next series in that slot must not inherit the guard's update.
+fn reference_through_a_lookup() {
+    let (mut process, [old]) = Process::new(SCALARS, [Kind::Counter]);
+    let (table, member) = (Arc::new(Table::new()), Arc::new(Member(old)));
+    table.insert(member.clone());
+    let mut thread = Thread::new(&mut process, Warm);
+    thread.run(|| drop(SlotRef::new(Slot::Scalar(old.slot))));
+    let shared = table.clone();
+    let thread = thread.spawn(move || {
+        let reference = FastAccess::try_enter().and_then(|access| {
+            let Member(series) = shared.get(&access, 0, |_| true)?;
+            SlotRef::try_new(Slot::Scalar(series.slot))
+        });
+        assert_reachable("the lookup takes a reference", reference.is_some());
+        if reference.is_some() {
+            old.increment();
+        }
+    });
+    let mut process = race(move || {
+        table.remove(&member);
+        drop_after_lookups(Box::new(SlotOwner(old)));
+        process.cut();
+        process.cut();
+        process
+    });
+    let new = Series::register(&mut process.slots, Kind::Counter);
+    assert_reachable("the slot is reused", new == old);
+    finish(thread);
+    process.assert_totals(&[(new, 0)]);
 }
 
 /// A request joins a cohort and hangs, while another ends and reviews close and free cohorts.
@@ -198,6 +250,7 @@ models! {
     a_reference_that_stays_is_counted: 3, one_stays();
     other_keys_are_not_counted: 3, entry_is_reassigned();
     each_table_is_listed: 3, first_references();
+    a_slot_is_not_reused_under_the_reference_of_a_lookup: 2, reference_through_a_lookup();
     a_slot_is_not_reused_under_a_timer: 2, slot_is_retired(Warm);
     a_slot_is_not_reused_under_another_threads_timer: 2, slot_is_retired(Shardless);
 }
@@ -211,5 +264,6 @@ mutation_tests! {
     fails_if_a_busy_entry_is_reassigned: RefIdle, "miscounted", 3, one_stays();
     fails_if_the_counts_are_loaded_in_the_other_order: RefOrder, "miscounted", 3, one_stays();
     fails_without_a_second_look_at_the_key: RefRecheck, "miscounted", 3, entry_is_reassigned();
+    fails_if_a_slot_is_retired_during_a_lookup: RefAfterLookup, "lost or doubled", 2, reference_through_a_lookup();
     fails_if_a_timers_slot_is_reused: RefKeepsSlot, "lost or doubled", 2, slot_is_retired(Warm);
 }

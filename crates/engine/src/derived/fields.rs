@@ -1,13 +1,12 @@
 //! The types of metric that a derived struct can have as fields.
 
 use super::description::{DynamicLabels, Handles, Leaf, MetricField, Shape};
-use super::family::{Element, FamilyOf};
-use super::handles::{IntGauge, IntHistogram, Timing};
-use super::labels::Labels;
 use crate::options::Encoding;
+use crate::record::family::element::Element;
 use crate::{
-    BundleField, Counter, EnumFamily, EnumLabels, Family, FloatCounter, FloatHistogram, Gauge,
-    Histogram, LabelEnum, Metric, StateSet, TypedFamily, TypedLabels, UpDownCounter,
+    BundleField, Counter, EnumFamily, EnumLabels, Family, FamilyOf, FloatCounter, FloatHistogram,
+    Gauge, Histogram, IntGauge, IntHistogram, LabelEnum, Labels, Metric, StateSet, Timing,
+    TypedFamily, TypedLabels, UpDownCounter,
 };
 
 /// Implements [`MetricField`] for a [`BundleField`], with the given fields of its [`Leaf`].

@@ -1,11 +1,11 @@
 //! Registers a derived struct, and declares it as a bundle.
 
 use super::description::{Field, Handle, Handles, Leaf, MetricField, Shape, Struct};
-use super::handles::timing_kind;
 use super::text::Text;
 use crate::declaration::{Bundle, Series};
 use crate::logging::{Level, log_message};
 use crate::options::Options;
+use crate::record::timing::timing_kind;
 use crate::registry::declare_once;
 use crate::{Buckets, Error, Kind, MetricBuilder, Registry, Unit};
 use std::collections::BTreeSet;

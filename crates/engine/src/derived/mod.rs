@@ -5,23 +5,14 @@
 //! registers the fields through [`BundleField`](crate::BundleField) and declares the struct as a
 //! bundle. Nothing here keeps any series.
 
-mod buckets;
 mod check;
 mod description;
-mod digest;
-mod family;
 mod fields;
 pub(crate) mod global;
-mod handles;
-mod labels;
 mod metrics;
 mod text;
 
-pub use buckets::{exponential_buckets, linear_buckets};
-pub use family::{FamilyOf, LookupOf};
 pub use global::Global;
-pub use handles::{GaugeGuard, IntGauge, IntHistogram, Stopwatch, Timing};
-pub use labels::Labels;
 pub use metrics::Metrics;
 
 /// The items that generated code names. They can change in any release.
@@ -29,10 +20,10 @@ pub mod generated {
     pub use super::check::{Export, check, count, exports};
     pub use super::description::{Field, Handles, MetricField, Shape, Struct};
     pub use super::global::Node;
-    pub use super::labels::{
+    pub use crate::options::Encoding;
+    pub use crate::record::family::labels::{
         Fallback, FallbackEncoding, LabelStruct, OptionFallback, Probe, Value, digest, join,
         text_of,
     };
-    pub use crate::options::Encoding;
     pub use crate::registry::dynamic::key::Packed;
 }

@@ -3,6 +3,7 @@
 use super::family::Metric;
 use super::family::dynamic::Family;
 use super::family::enums::{EnumFamily, EnumLabels, LabelEnum};
+use super::family::table::SeriesTable;
 use super::family::typed::TypedFamily;
 use super::family::typed_labels::TypedLabels;
 use super::handle::RawHandle;
@@ -11,7 +12,8 @@ use crate::options::Options;
 use crate::registry::dynamic::DynamicFamily;
 use crate::registry::{Registry, SlotGuard};
 use crate::{
-    Buckets, Counter, Definition, Error, Gauge, Histogram, Kind, Precision, Unit, UpDownCounter,
+    Buckets, Counter, Definition, Error, Gauge, Histogram, IntGauge, Kind, Precision, Unit,
+    UpDownCounter,
 };
 use std::sync::Arc;
 use std::time::Duration;
@@ -162,10 +164,8 @@ impl MetricBuilder<'_> {
         self
     }
 
-    /// Sets the label names for [`MetricBuilder::keyed_family`]. The values of these labels are
-    /// known only at run time.
-    ///
-    /// Prefer [`MetricBuilder::family`], which takes the label names and registers the family.
+    /// Sets the label names for [`MetricBuilder::family_of`] or [`MetricBuilder::keyed_family`].
+    /// The values of these labels are known only at run time.
     pub fn keys<const N: usize>(mut self, keys: [&str; N]) -> Self {
         self.keys = keys.map(str::to_owned).into();
         self
@@ -214,6 +214,15 @@ impl MetricBuilder<'_> {
     /// See [`MetricBuilder::counter`].
     pub fn gauge(self) -> Result<Gauge, Error> {
         self.register_single()
+    }
+
+    /// Registers a gauge that takes integers.
+    ///
+    /// # Errors
+    /// See [`MetricBuilder::counter`].
+    #[inline]
+    pub fn int_gauge(self) -> Result<IntGauge, Error> {
+        self.gauge().map(IntGauge)
     }
 
     /// Registers a gauge whose value comes from `read`. The function is called for each snapshot,
@@ -332,7 +341,7 @@ impl MetricBuilder<'_> {
     /// Returns the errors of [`MetricBuilder::counter`], or an error if the number of keys is not
     /// `N`.
     pub fn keyed_family<M: Metric, const N: usize>(self) -> Result<Family<M, N>, Error> {
-        Ok(Family::from_registered(self.register_dynamic(M::KIND, N)?))
+        Ok(Family::from_registered(SeriesTable::new(self.register_dynamic(M::KIND, N)?)))
     }
 
     /// Registers a family whose labels have the types `L`.
@@ -353,7 +362,8 @@ impl MetricBuilder<'_> {
         mut self,
     ) -> Result<TypedFamily<M, L>, Error> {
         self.options.encodings = L::ENCODINGS;
-        Ok(TypedFamily::from_registered(self.register_dynamic(M::KIND, L::ENCODINGS.len())?))
+        let family = self.register_dynamic(M::KIND, L::ENCODINGS.len())?;
+        Ok(TypedFamily::from_registered(SeriesTable::new(family)))
     }
 
     /// Registers a family that must have `label_count` dynamic labels. This function is not

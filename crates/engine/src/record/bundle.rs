@@ -5,13 +5,14 @@
 
 use super::builder::MetricBuilder;
 use super::family::Metric;
+use super::family::element::Element;
 use super::family::enums::{EnumLabels, LabelEnum};
 use super::state_set::StateSet;
 use crate::declaration::{Bundle, Label};
 use crate::registry::declare_once;
 use crate::{
-    Counter, EnumFamily, Error, Family, FloatCounter, FloatHistogram, Gauge, Histogram, Kind,
-    Registry, TypedFamily, TypedLabels, UpDownCounter,
+    Counter, EnumFamily, Error, Family, FloatCounter, FloatHistogram, Gauge, Histogram, IntGauge,
+    IntHistogram, Kind, Registry, Timing, TypedFamily, TypedLabels, UpDownCounter,
 };
 use std::any::Any;
 use std::cell::LazyCell;
@@ -59,7 +60,7 @@ pub trait BundleField: Sized {
 macro_rules! single_series_field {
     ($handle:ident, $register:path) => {
         impl BundleField for $handle {
-            const KIND: Kind = Kind::$handle;
+            const KIND: Kind = $handle::SERIES_KIND;
             fn labels(_: &[String]) -> Vec<Label> {
                 Vec::new()
             }
@@ -75,6 +76,9 @@ macro_rules! single_series_field {
 single_series_field!(Counter, MetricBuilder::counter);
 single_series_field!(UpDownCounter, MetricBuilder::up_down_counter);
 single_series_field!(Gauge, MetricBuilder::gauge);
+single_series_field!(IntGauge, MetricBuilder::int_gauge);
+single_series_field!(Timing, MetricBuilder::timing);
+single_series_field!(IntHistogram, MetricBuilder::declared_int_histogram);
 single_series_field!(Histogram, MetricBuilder::histogram);
 single_series_field!(FloatCounter, MetricBuilder::float_counter);
 single_series_field!(FloatHistogram, MetricBuilder::declared_float_histogram);

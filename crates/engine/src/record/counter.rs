@@ -1,7 +1,12 @@
 //! `Counter`: a count that only increases.
 
 use super::handle::scalar_handle;
-use tachometer_kernel::record::{Update, apply, try_add};
+use super::methods::prelude::*;
+use crate::logging::warn_once;
+use crate::registry::SlotGuard;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use tachometer_kernel::record::apply;
+use tachometer_kernel::sync::fork_lock::ForkLock;
 
 scalar_handle! {
     /// A count that only increases, such as the number of requests, bytes or errors.
@@ -13,8 +18,10 @@ scalar_handle! {
     /// use tachometer::Counter;
     /// static COMMITS: Counter = Counter::new("commits_total", "Log entries committed.");
     /// COMMITS.inc();
-    /// COMMITS.add(3);
+    /// COMMITS.inc_by(["a", "b", "c"].len());
+    /// assert_eq!(COMMITS.value(), 4);
     /// ```
+    #[doc(alias = "IntCounter")]
     Counter,
     /// A borrowed reference to a counter. Family lookups return it, and [`Group`](crate::Group)
     /// methods accept it.
@@ -22,50 +29,71 @@ scalar_handle! {
 }
 
 impl Counter {
-    /// Adds one.
-    #[inline(always)]
-    pub fn inc(&self) {
-        self.add(1);
-    }
-
-    /// Adds `n`.
-    #[inline(always)]
-    pub fn add(&self, n: u64) {
-        if !try_add(self.raw.route().scalar(), n) {
-            self.add_slowly(n);
-        }
-    }
-
-    #[cold]
-    #[inline(never)]
-    fn add_slowly(&self, n: u64) {
-        add_slowly(self.as_ref().slot, n);
-    }
+    counter_methods!([&]);
 }
 
 impl CounterRef<'_> {
-    /// Adds one.
-    #[inline(always)]
-    pub fn inc(self) {
-        self.add(1);
-    }
-
-    /// Adds `n`.
-    #[inline(always)]
-    pub fn add(self, n: u64) {
-        add(self.slot, n);
-    }
+    counter_methods!([]);
 }
 
-/// Adds `n` to the counter or up-down counter that is stored in `slot`.
+/// Converts the argument of [`Counter::inc_by`]. Returns `None` if it is out of range.
 #[inline(always)]
-pub(crate) fn add(slot: u32, n: u64) {
-    if !try_add(slot, n) {
-        add_slowly(slot, n);
-    }
+pub(crate) fn whole_count(n: impl Integer) -> Option<u64> {
+    let n = n.to_i128();
+    u64::try_from(n).inspect_err(|_| warn_out_of_range(n)).ok()
 }
 
-/// The slow path of [`add`].
+#[cold]
+fn warn_out_of_range(n: i128) {
+    static WARNED: AtomicBool = AtomicBool::new(false);
+    let advice = "use an `UpDownCounter` for a count that can decrease";
+    warn_once(&WARNED, format_args!("a counter ignored {n}, which is not a `u64`; {advice}"));
+}
+
+/// Implements [`Counter::advance_to`] for the counter in `slot`.
+#[inline]
+pub(crate) fn advance(slot: u32, guard: Option<&SlotGuard>, total: u64) {
+    // Without the lock, two threads could both add the same difference.
+    static ADVANCING: ForkLock<()> = ForkLock::new(());
+    /// The number of times that a counter was raised. It is written under the lock.
+    static RAISES: AtomicU64 = AtomicU64::new(0);
+    static WARNED_OF_RESET: AtomicBool = AtomicBool::new(false);
+    static WARNED_OF_OVERFLOW: AtomicBool = AtomicBool::new(false);
+
+    // Acquire: pairs with the store below, so that `count` includes each of these raises.
+    let raises = RAISES.load(Ordering::Acquire);
+    let mut count = read::current_total(slot);
+    if total <= count {
+        // A total that another thread has just overtaken is only a little lower.
+        if total < count / 2 {
+            let message = format_args!(
+                "`advance_to({total})` left a counter at {count}; if the source of the total has \
+                 reset, the counter stands still until the total exceeds that again; add the \
+                 differences between the totals instead"
+            );
+            warn_once(&WARNED_OF_RESET, message);
+        }
+        return;
+    }
+    if let Some(guard) = guard.filter(|guard| guard.is_overflow_series()) {
+        let message = format_args!(
+            "the family {:?} is full, and its overflow series follows only the largest total that \
+             `advance_to` is given; raise the family's limit",
+            guard.definition().name
+        );
+        warn_once(&WARNED_OF_OVERFLOW, message);
+    }
+    let _advancing = ADVANCING.lock();
+    // Relaxed: the lock orders this load after each store.
+    let latest_raises = RAISES.load(Ordering::Relaxed);
+    if latest_raises != raises {
+        count = read::current_total(slot);
+    }
+    CounterRef { slot, handle: None }.add(total.saturating_sub(count));
+    RAISES.store(latest_raises + 1, Ordering::Release);
+}
+
+/// Adds `n` to the counter or up-down counter in `slot`, on the slow path.
 ///
 /// `extern "C"` guarantees that this function does not unwind. A caller with an open
 /// [`Group`](crate::Group) then needs no cleanup code to drop the group, so the compiler can keep

@@ -1,7 +1,11 @@
-//! `Gauge`: a value that is set.
+//! `Gauge` and `IntGauge`: a value that is set.
 
 use super::handle::scalar_handle;
-use tachometer_kernel::record::{self, GaugeChange, Update, try_change_gauge};
+use super::methods::prelude::*;
+use super::target::update_at;
+use crate::registry::allocation::Place;
+use crate::{Error, Unit};
+use tachometer_kernel::record::{self, GaugeChange};
 use tachometer_kernel::slots::SINK;
 
 scalar_handle! {
@@ -29,62 +33,87 @@ scalar_handle! {
 }
 
 impl Gauge {
-    /// Sets the value.
-    #[inline(always)]
-    pub fn set(&self, value: f64) {
-        if !try_change_gauge(self.raw.route().scalar(), GaugeChange::Set(value.to_bits())) {
-            self.set_slowly(value);
-        }
-    }
-
-    #[cold]
-    #[inline(never)]
-    fn set_slowly(&self, value: f64) {
-        change_slowly(self.as_ref().slot, GaugeChange::Set(value.to_bits()));
-    }
-
-    /// Adds `value`, which may be negative.
-    #[inline]
-    pub fn add(&self, value: f64) {
-        self.as_ref().add(value);
-    }
-
-    /// Returns the current value.
-    pub fn value(&self) -> f64 {
-        self.as_ref().value()
-    }
+    gauge_methods!([&]);
 }
 
 impl GaugeRef<'_> {
-    /// Sets the value.
-    #[inline(always)]
-    pub fn set(self, value: f64) {
-        change(self.slot, GaugeChange::Set(value.to_bits()));
+    gauge_methods!([]);
+}
+
+/// A [`Gauge`] that takes any primitive integer, without a cast.
+///
+/// Like every value in Prometheus, it is exact up to 2⁵³. All threads update the same word, so
+/// [`value`](IntGauge::value) is exact too. To count work in progress, use an
+/// [`UpDownCounter`](crate::UpDownCounter), which is faster.
+///
+/// ```
+/// use tachometer::IntGauge;
+/// static QUEUED: IntGauge = IntGauge::new("jobs_queued", "Jobs in the queue.");
+/// QUEUED.set(["a", "b"].len());
+/// QUEUED.dec();
+/// assert_eq!(QUEUED.value(), 1);
+/// ```
+#[derive(Clone, Debug)]
+pub struct IntGauge(pub(crate) Gauge);
+
+impl IntGauge {
+    /// Creates a handle for use in a `static`; see [`Gauge::new`].
+    pub const fn new(name: &'static str, help: &'static str) -> Self {
+        IntGauge(Gauge::new(name, help))
     }
 
-    /// Adds `value`, which may be negative.
+    /// Sets the unit; see [`Gauge::unit`].
+    #[track_caller]
+    pub const fn unit(mut self, unit: Unit) -> Self {
+        self.0.raw.set_unit(unit);
+        self
+    }
+
+    /// Registers a `static` handle immediately.
+    ///
+    /// # Errors
+    /// See [`Gauge::register`].
     #[inline]
-    pub fn add(self, value: f64) {
-        change(self.slot, GaugeChange::Add(value));
+    pub fn register(&self) -> Result<(), Error> {
+        self.0.register()
     }
 
-    /// Returns the current value.
-    pub fn value(self) -> f64 {
-        f64::from_bits(bits(self.slot))
+    #[inline(always)]
+    fn target(&self) -> &Gauge {
+        &self.0
+    }
+
+    int_gauge_methods!([&]);
+}
+
+impl<'a> From<&'a IntGauge> for GaugeRef<'a> {
+    #[inline(always)]
+    fn from(gauge: &'a IntGauge) -> Self {
+        gauge.0.as_ref()
     }
 }
 
-/// Changes a gauge or a state set.
+/// The change that sets a gauge to `value`.
+#[inline(always)]
+pub(crate) fn set_to(value: f64) -> impl Fn(u32) -> Update {
+    move |slot| Update::Gauge { slot, change: GaugeChange::Set(value.to_bits()) }
+}
+
+/// The change that adds `value` to a gauge.
+#[inline(always)]
+pub(crate) fn add(value: f64) -> impl Fn(u32) -> Update {
+    move |slot| Update::Gauge { slot, change: GaugeChange::Add(value) }
+}
+
+/// Changes the gauge or state set in `slot`.
 #[inline(always)]
 pub(crate) fn change(slot: u32, change: GaugeChange) {
-    if !try_change_gauge(slot, change) {
-        change_slowly(slot, change);
-    }
+    update_at(Place::of(slot), move |slot| Update::Gauge { slot, change });
 }
 
 #[cold]
 #[inline(never)]
-fn change_slowly(slot: u32, change: GaugeChange) {
+pub(super) fn change_slowly(slot: u32, change: GaugeChange) {
     record::apply(Update::Gauge { slot, change });
 }
 

@@ -7,12 +7,13 @@
 
 use super::ignored::Setter;
 use super::metadata::Metadata;
+use super::target::{Change, Record};
 use crate::options::Options;
-use crate::registry::{Registry, RegistryInner, SlotGuard};
+use crate::registry::allocation::Place;
+use crate::registry::{Registry, SlotGuard};
 use crate::time::clock;
 use crate::{Buckets, Definition, Error, Kind, Precision, Unit};
 use std::fmt;
-use std::sync::Arc;
 use tachometer_kernel::binding::{Binding, Route};
 use tachometer_kernel::slots::{DISCARD_SLOT, SINK};
 use tachometer_kernel::sync::reentrancy::Busy;
@@ -76,25 +77,14 @@ impl RawHandle {
         )
     }
 
-    /// The reference that keeps the slot alive, unless the handle is a `static`.
-    pub(crate) fn guard(&self) -> Option<SlotGuard> {
-        self.metadata.guard()
-    }
-
-    /// Whether [`RawHandle::guard`] returns one.
+    /// Calls `f` with the reference that keeps the slot alive, which a `static` does not have.
     #[inline(always)]
-    pub(crate) fn has_guard(&self) -> bool {
-        self.metadata.has_guard()
+    pub(crate) fn with_guard<T>(&self, f: impl FnOnce(Option<&SlotGuard>) -> T) -> T {
+        f(self.metadata.borrow_guard().as_deref())
     }
 
     pub(crate) fn unit(&self) -> Unit {
         self.metadata.guard().map_or_else(|| self.metadata.unit(), |guard| guard.definition().unit)
-    }
-
-    /// The registry of the series, if it still exists.
-    pub(crate) fn registry(&self) -> Option<Arc<RegistryInner>> {
-        let global = || Some(Registry::global().inner.clone());
-        self.metadata.guard().map_or_else(global, |guard| guard.registry())
     }
 
     /// The current route, which may be unbound or diverted.
@@ -227,20 +217,105 @@ pub(crate) fn discard_route(kind: Kind) -> Route {
     Route::new(if kind == Kind::Histogram { DISCARD_SLOT } else { SINK }, 0).into_sink()
 }
 
+/// Updates the series of `handle`, whose reference type is `R`. The fast path tries `route`, which
+/// it rejects unless the handle is ready.
+#[inline(always)]
+pub(crate) fn update_handle<R: Record + From<H>, H>(handle: H, route: u32, change: impl Change) {
+    #[cold]
+    #[inline(never)]
+    fn update_slowly<R: Record + From<H>, H>(handle: H, change: impl Change) {
+        R::from(handle).update(change);
+    }
+    if !change.try_apply(Place::of(route)) {
+        update_slowly::<R, H>(handle, change);
+    }
+}
+
+/// Implements [`Target`](super::target::Target) for the handle type `$name` and for its borrowed form
+/// `$reference`.
+macro_rules! targets {
+    ($name:ident, $reference:ident) => {
+        impl $name {
+            #[inline(always)]
+            fn target(&self) -> &Self {
+                self
+            }
+        }
+
+        impl Target for &$name {
+            #[inline(always)]
+            fn with_series<T>(
+                self,
+                if_missing: IfMissing,
+                f: impl FnOnce(
+                    $crate::registry::allocation::Place,
+                    Option<&$crate::registry::SlotGuard>,
+                ) -> T,
+            ) -> Option<T> {
+                self.as_ref().with_series(if_missing, f)
+            }
+
+            fn unregister(self) {
+                self.raw.unregister();
+            }
+        }
+
+        impl $reference<'_> {
+            #[inline(always)]
+            fn target(self) -> Self {
+                self
+            }
+
+            #[inline(always)]
+            fn place(self) -> $crate::registry::allocation::Place {
+                $crate::registry::allocation::Place::of(self.slot)
+            }
+        }
+
+        impl Target for $reference<'_> {
+            #[inline(always)]
+            fn with_series<T>(
+                self,
+                _: IfMissing,
+                f: impl FnOnce(
+                    $crate::registry::allocation::Place,
+                    Option<&$crate::registry::SlotGuard>,
+                ) -> T,
+            ) -> Option<T> {
+                Some(match self.handle {
+                    Some(handle) => handle.with_guard(
+                        #[inline(always)]
+                        |guard| f(self.place(), guard),
+                    ),
+                    None => f(self.place(), None),
+                })
+            }
+
+            fn unregister(self) {
+                if let Some(handle) = self.handle {
+                    handle.unregister();
+                }
+            }
+        }
+    };
+}
+pub(crate) use targets;
+
 /// Defines the handle type `$name` and its borrowed form `$reference`, for a metric that holds a
 /// single number. `$name` must also be a variant of [`Kind`].
 macro_rules! scalar_handle {
     ($(#[$doc:meta])* $name:ident, $(#[$ref_doc:meta])* $reference:ident) => {
         $(#[$doc])*
         pub struct $name {
-            raw: $crate::record::handle::RawHandle,
+            pub(super) raw: $crate::record::handle::RawHandle,
         }
 
         $(#[$ref_doc])*
         #[derive(Clone, Copy, Debug)]
         pub struct $reference<'a> {
             pub(crate) slot: u32,
-            pub(crate) handle: std::marker::PhantomData<&'a ()>,
+            /// What keeps the slot allocated, unless the creator of the reference does that.
+            pub(crate) handle: Option<&'a $crate::record::handle::RawHandle>,
         }
 
         impl $name {
@@ -274,15 +349,6 @@ macro_rules! scalar_handle {
                 self.raw.register(kind, &$crate::Buckets::Auto, $crate::record::handle::single_series)
             }
 
-            /// Unregisters the series, and the rest of its enum family if it has one, as described
-            /// for [`Registry::unregister`](crate::Registry::unregister).
-            ///
-            /// This affects every handle to the same series. It does nothing if one of those
-            /// handles is a `static`.
-            pub fn unregister(&self) {
-                self.raw.unregister();
-            }
-
             pub(crate) fn from_raw(raw: $crate::record::handle::RawHandle) -> Self {
                 Self { raw }
             }
@@ -291,7 +357,23 @@ macro_rules! scalar_handle {
             #[inline(always)]
             pub(crate) fn as_ref(&self) -> $reference<'_> {
                 let slot = self.raw.scalar($crate::Kind::$name, $crate::record::handle::single_series);
-                $reference { slot, handle: std::marker::PhantomData }
+                $reference { slot, handle: Some(&self.raw) }
+            }
+        }
+
+        impl Record for &$name {
+            #[inline(always)]
+            fn update(self, change: impl $crate::record::target::Change) {
+                $crate::record::handle::update_handle::<$reference<'_>, _>(self, self.raw.route().scalar(), change);
+            }
+        }
+
+        $crate::record::handle::targets!($name, $reference);
+
+        impl Record for $reference<'_> {
+            #[inline(always)]
+            fn update(self, change: impl $crate::record::target::Change) {
+                $crate::record::target::update_at(self.place(), change);
             }
         }
 

@@ -17,10 +17,11 @@ pub(crate) enum Setter {
     Buckets,
     Limit,
     ExpireAfter,
+    Keys,
 }
 
 /// The method names of the setters, in the order of [`Setter`].
-const NAMES: [&str; 5] = ["unit", "precision", "buckets", "limit", "expire_after"];
+const NAMES: [&str; 6] = ["unit", "precision", "buckets", "limit", "expire_after", "keys"];
 
 /// The setters that had no effect on a handle.
 #[derive(Clone, Copy, Debug)]

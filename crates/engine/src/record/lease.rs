@@ -4,11 +4,11 @@
 //! threads for a snapshot. [`tachometer_kernel::lease`] explains why no update is lost.
 
 use super::current_trace::TraceIds;
-use super::float::bounds::Bounds;
-use super::float::cells::BucketCells;
+use super::float::cells::{ExactBuckets, Observation};
 use super::gauge::GaugeRef;
+use super::target::Change;
 use crate::registry::SlotGuard;
-use std::marker::PhantomData;
+use crate::registry::allocation::Place;
 use std::sync::atomic::{AtomicU32, Ordering};
 use tachometer_kernel::lease;
 use tachometer_kernel::record::{Access, FastAccess, TracedValue, Update, try_add_leased};
@@ -86,7 +86,7 @@ impl Lease {
     /// Returns the slot as a gauge. Use this only with a lease that is never revoked.
     #[inline(always)]
     pub fn gauge(&self) -> GaugeRef<'_> {
-        GaugeRef { slot: self.0.claim().unwrap_or(SINK as u32), handle: PhantomData }
+        GaugeRef { slot: self.0.claim().unwrap_or(SINK as u32), handle: None }
     }
 
     fn apply(&self, update: impl FnOnce(u32) -> Update) -> bool {
@@ -101,25 +101,19 @@ pub struct LeasedBuckets {
     /// The slot of the HDR histogram that also records each value. Relaxed: this field is stored
     /// before the lease is renewed and loaded after the lease is claimed, so the lease orders it.
     hdr_slot: AtomicU32,
-    bounds: &'static Bounds,
-    /// The factor that converts a value to the integer that the HDR histogram stores.
-    scale: f64,
+    buckets: &'static ExactBuckets,
 }
 
 impl LeasedBuckets {
     /// Creates the state for the float histogram in `guard`.
     pub fn new(guard: &SlotGuard) -> LeasedBuckets {
-        let definition = guard.definition();
-        LeasedBuckets {
-            hdr_slot: AtomicU32::new(guard.hdr_slot()),
-            bounds: Bounds::for_definition(definition),
-            scale: definition.unit.divisor() as f64,
-        }
+        let buckets = ExactBuckets::of(guard.definition());
+        LeasedBuckets { hdr_slot: AtomicU32::new(guard.hdr_slot()), buckets }
     }
 
     /// Returns the upper bounds of the buckets.
     pub fn bounds(&self) -> &'static [f64] {
-        self.bounds.as_slice()
+        self.buckets.bounds()
     }
 
     /// Switches to the series in `guard`, which must have the same bounds and unit. Call this
@@ -134,26 +128,33 @@ impl LeasedBuckets {
     }
 
     /// Records `value` `n` times. Returns `false` without an effect if `lease` has ended.
+    #[inline]
     pub fn record(&self, lease: &Lease, value: f64, n: u64) -> bool {
-        self.apply(lease, |cells| cells.updates(self.bounds, value, n).filter(move |_| n > 0))
+        let change = Observation { buckets: self.buckets, value, n };
+        if let Some(access) = FastAccess::try_enter()
+            && change.try_apply_in(&access, self.place(lease.0.peek(&access)))
+        {
+            return true;
+        }
+        self.apply_slowly(lease, &|access, place| change.apply_in(access, place))
     }
 
     /// Like [`LeasedBuckets::record`], but also keeps `value` as an exemplar.
     pub fn record_traced(&self, lease: &Lease, value: f64, n: u64, ids: TraceIds) -> bool {
-        self.apply(lease, |cells| cells.traced_updates(self.bounds, value, n, ids))
+        self.apply_slowly(lease, &|access, place| {
+            self.buckets.traced_updates(place, value, n, ids).for_each(|it| access.apply(it));
+        })
     }
 
+    /// Returns the place of the series. `slot` must have just been read from the lease.
     #[inline(always)]
-    fn apply<I: Iterator<Item = Update>>(
-        &self,
-        lease: &Lease,
-        updates: impl FnOnce(BucketCells) -> I,
-    ) -> bool {
+    fn place(&self, slot: u32) -> Place {
+        Place { slot, hdr_slot: self.hdr_slot.load(Ordering::Relaxed) }
+    }
+
+    #[cold]
+    fn apply_slowly(&self, lease: &Lease, apply: &dyn Fn(&Access, Place)) -> bool {
         let access = Access::enter();
-        let Some(slot) = lease.0.claim() else { return false };
-        let hdr_slot = self.hdr_slot.load(Ordering::Relaxed);
-        let cells = BucketCells { slot, hdr_slot, scale: self.scale };
-        updates(cells).for_each(|update| access.apply(update));
-        true
+        lease.0.claim().map(|slot| apply(&access, self.place(slot))).is_some()
     }
 }

@@ -8,6 +8,7 @@ use crate::limits::{MAX_HELP_BYTES, MAX_NAME_BYTES};
 use crate::registry::SlotGuard;
 use crate::{Precision, Unit};
 use std::mem::ManuallyDrop;
+use std::ops::Deref;
 use std::panic::Location;
 use tachometer_model::definition::UNITS;
 
@@ -157,17 +158,24 @@ impl Metadata {
     }
 
     #[inline(always)]
-    pub(super) const fn has_guard(&self) -> bool {
+    const fn has_guard(&self) -> bool {
         self.get(HAS_GUARD) == 1
     }
 
     /// Returns a clone of the slot guard, if there is one.
     pub(super) fn guard(&self) -> Option<SlotGuard> {
+        self.borrow_guard().as_deref().cloned()
+    }
+
+    /// Returns the slot guard, if there is one.
+    #[inline(always)]
+    pub(super) fn borrow_guard(&self) -> Option<impl Deref<Target = SlotGuard>> {
         // SAFETY: `borrow` is called only if `HAS_GUARD` is set, so `name_or_guard` comes from
-        // `SlotGuard::into_raw`. The value that is rebuilt from the pointer is not dropped.
+        // `SlotGuard::into_raw`. The value that is rebuilt from the pointer is not dropped, and the
+        // opaque return type keeps `self` borrowed.
         let borrow =
             || ManuallyDrop::new(unsafe { SlotGuard::from_raw(self.name_or_guard.cast()) });
-        self.has_guard().then(|| SlotGuard::clone(&borrow()))
+        self.has_guard().then(borrow)
     }
 }
 

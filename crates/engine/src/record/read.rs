@@ -1,57 +1,18 @@
-//! Reading a series through its handle, with or without an engine.
+//! Reading a series through its handle or a lookup, with or without an engine.
 
+use super::float::cells::accumulate;
 use super::gauge;
-use super::histogram::HistogramRef;
+use super::target::Storage;
 use crate::limits::DEFAULT_CUT_TIMEOUT;
+use crate::registry::allocation::Place;
 use crate::registry::amendments::Amendments;
-use crate::{Counter, CounterRef, Gauge, Unit, UpDownCounter, UpDownCounterRef};
+use crate::{Counter, Gauge, Unit};
+use std::ops::Range;
+use std::time::Duration;
 use tachometer_kernel::cut::{self, Buffers, Cut, Cutter};
 use tachometer_kernel::locks;
 use tachometer_kernel::slots::{DISCARD_SLOT, SINK};
-
-impl Counter {
-    /// Returns the current count, which includes every update that happens before the call. It
-    /// needs no engine.
-    ///
-    /// This reads one word from the storage of each recording thread. It takes no lock, does not
-    /// allocate and does not wait for a snapshot, but a signal handler must not call it. Values
-    /// that are read one after another may be inconsistent with each other; use a snapshot to
-    /// compare series.
-    ///
-    /// ```
-    /// let commits = tachometer::Registry::new().counter("commits_total", "Commits.")?;
-    /// commits.add(3);
-    /// assert_eq!(commits.value(), 3);
-    /// # Ok::<(), tachometer::Error>(())
-    /// ```
-    pub fn value(&self) -> u64 {
-        self.as_ref().value()
-    }
-}
-
-impl CounterRef<'_> {
-    /// Returns the current count; see [`Counter::value`].
-    pub fn value(self) -> u64 {
-        current_total(self.slot)
-    }
-}
-
-impl UpDownCounter {
-    /// Returns the current count; see [`Counter::value`].
-    ///
-    /// While other threads update the counter, the result can include a decrement but miss the
-    /// matching increment that happened before it.
-    pub fn value(&self) -> i64 {
-        self.as_ref().value()
-    }
-}
-
-impl UpDownCounterRef<'_> {
-    /// Returns the current count; see [`UpDownCounter::value`].
-    pub fn value(self) -> i64 {
-        current_total(self.slot) as i64
-    }
-}
+use tachometer_model::durations::DurationScale;
 
 impl Amendments {
     /// Gives the snapshot the current value of `gauge`.
@@ -84,25 +45,74 @@ pub(crate) fn with_cut<T>(read: impl FnOnce(&Cutter, &Cut) -> T) -> T {
     read(&cutter, &cut)
 }
 
-impl HistogramRef<'_> {
-    /// Returns the count, and the sum in the declared unit.
-    pub(super) fn count_and_sum(self) -> (u64, f64) {
-        // These slots are shared by handles that have no storage of their own.
-        if [SINK, DISCARD_SLOT].contains(&(self.slot as usize)) {
-            return (0, 0.0);
-        }
-        with_cut(|cutter, _| {
-            let read = |slot: u32| {
-                let counts = cutter.counts(slot as usize);
-                counts.map_or((0, 0.0), |counts| (counts.count(), counts.sum() as f64))
-            };
-            let (count, sum) = read(self.slot);
-            // A histogram in a unit such as seconds has a pair of slots. The second slot holds its
-            // durations, in billionths of the unit.
-            let (duration_count, billionths) =
-                if self.scale.is_paired() { read(self.scale.slot(self.slot)) } else { (0, 0.0) };
-            let duration_sum = billionths / Unit::Billionths.divisor() as f64;
-            (count.saturating_add(duration_count), sum + duration_sum)
-        })
+/// Returns the current total of the float cell in `slot`.
+#[inline]
+pub(crate) fn float_total(slot: u32) -> f64 {
+    f64::from_bits(current_total(slot))
+}
+
+/// Returns the number of values in a histogram.
+#[inline]
+pub(crate) fn count(place: Place, storage: Storage) -> u64 {
+    match storage {
+        Storage::Scalar => 0,
+        Storage::Hdr(scale) => count_and_sum(place.slot, scale).0,
+        Storage::Exact(exact) => cut::latest(bucket_slots(place, exact.bounds()), Buffers::All),
     }
+}
+
+/// Returns the sum of the values in a histogram, in its declared unit.
+#[inline]
+pub(crate) fn sum(place: Place, storage: Storage) -> f64 {
+    match storage {
+        Storage::Scalar => 0.0,
+        Storage::Hdr(scale) => count_and_sum(place.slot, scale).1,
+        Storage::Exact(_) => float_total(place.slot),
+    }
+}
+
+/// Returns the sum of the durations in a [`Timing`](crate::Timing).
+#[inline]
+pub(crate) fn total_duration(place: Place, storage: Storage) -> Duration {
+    let per_second = if let Storage::Hdr(_) = storage { 1e9 } else { 1.0 };
+    Duration::try_from_secs_f64(sum(place, storage) / per_second).unwrap_or(Duration::MAX)
+}
+
+/// Returns each exact bound of a histogram, and infinity, with its cumulative count.
+#[inline]
+pub(crate) fn buckets(place: Place, storage: Storage) -> Vec<(f64, u64)> {
+    let Storage::Exact(exact) = storage else { return Vec::new() };
+    let slots = bucket_slots(place, exact.bounds());
+    let mut counts: Vec<u64> =
+        with_cut(|cutter, _| slots.map(|slot| cutter.scalar(slot)).collect());
+    accumulate(&mut counts);
+    exact.bounds().iter().copied().chain([f64::INFINITY]).zip(counts).collect()
+}
+
+/// Returns the slots of the buckets, including the `+Inf` bucket. They follow the sum's slot.
+#[inline]
+fn bucket_slots(place: Place, bounds: &[f64]) -> Range<usize> {
+    let first = place.slot as usize + 1;
+    first..first + bounds.len() + 1
+}
+
+/// Returns the count of the HDR histogram in `slot`, and its sum in the declared unit.
+fn count_and_sum(slot: u32, scale: DurationScale) -> (u64, f64) {
+    // These slots are shared by handles that have no storage of their own.
+    if [SINK, DISCARD_SLOT].contains(&(slot as usize)) {
+        return (0, 0.0);
+    }
+    with_cut(|cutter, _| {
+        let read = |slot: u32| {
+            let counts = cutter.counts(slot as usize);
+            counts.map_or((0, 0.0), |counts| (counts.count(), counts.sum() as f64))
+        };
+        let (count, sum) = read(slot);
+        // A histogram in a unit such as seconds has a pair of slots. The second slot holds its
+        // durations, in billionths of the unit.
+        let (duration_count, billionths) =
+            if scale.is_paired() { read(scale.slot(slot)) } else { (0, 0.0) };
+        let duration_sum = billionths / Unit::Billionths.divisor() as f64;
+        (count.saturating_add(duration_count), sum + duration_sum)
+    })
 }

@@ -1,6 +1,6 @@
 //! `Sampler`: selects one in N events on average.
 
-use super::timer::first_gap;
+use super::sampled::first_gap;
 use crate::time::timer_clock::sampler_seed;
 use std::num::NonZeroU32;
 

@@ -1,14 +1,20 @@
 //! Times operations stage by stage, and keeps the slowest operations. The lock-free table that
 //! keeps them is in [`tachometer_kernel::slowest`].
 
+use super::handle::RawHandle;
 use super::outlet::HistogramOutlet;
+use super::target::{IfMissing, Record, Target};
+use super::timing::TimingStorage;
 use crate::limits::MAX_STAGES;
 use crate::registry::SlotGuard;
 use crate::registry::slowest::SlowestTable;
-use crate::{Counter, EnumFamily, Error, Histogram, LabelEnum, Metric, Stamp, Unit, group};
+use crate::{
+    Counter, EnumFamily, Error, Histogram, LabelEnum, Metric, Registry, Stamp, Timing, Unit, group,
+};
 use std::any::Any;
 use std::fmt;
 use std::marker::PhantomData;
+use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -48,7 +54,9 @@ use std::time::Duration;
 /// Recording takes no lock and does not allocate. A metric takes 6 KiB, however many series it has.
 #[derive(Clone)]
 pub struct Stages<S: LabelEnum> {
-    total: Histogram,
+    total: Timing,
+    /// The slot of `total`, by which snapshots find the labels of a slow operation.
+    slot: u32,
     /// The registration of `total`, used to check whether it was unregistered. `None` for a
     /// `static`.
     guard: Option<SlotGuard>,
@@ -62,10 +70,36 @@ enum StageSeries<S: LabelEnum> {
     Counters(EnumFamily<Counter, S>),
 }
 
+/// What can record the total duration of an operation: a [`Timing`], a [`Histogram`], or a pointer
+/// to one.
+#[diagnostic::on_unimplemented(message = "the total must be a `Timing` or a `Histogram`")]
+pub trait Total {
+    fn to_timing(&self) -> Timing;
+}
+
+impl Total for Timing {
+    fn to_timing(&self) -> Timing {
+        self.clone()
+    }
+}
+
+/// [`Stages::new`] checks that the unit is nanoseconds.
+impl Total for Histogram {
+    fn to_timing(&self) -> Timing {
+        Timing(TimingStorage::Nanoseconds(self.clone()))
+    }
+}
+
+impl<P: Deref<Target: Total>> Total for P {
+    fn to_timing(&self) -> Timing {
+        P::Target::to_timing(self)
+    }
+}
+
 impl<S: LabelEnum> Stages<S> {
     /// Creates a recorder that records the duration of each operation in `total`, and the duration
     /// of each stage in `stages`. The slowest operations are reported under the name and the labels
-    /// of `total`.
+    /// of `total`, which is a [`Timing`] or a [`Histogram`].
     ///
     /// `stages` is a family of histograms or of counters. Counters only add up the time in each
     /// stage, and take far less memory if there are thousands of label sets.
@@ -74,13 +108,30 @@ impl<S: LabelEnum> Stages<S> {
     /// Returns an error if a metric is not registered with [`Unit::Nanoseconds`], `stages` holds
     /// neither histograms nor counters, there are more than [`MAX_STAGES`] stages, or another
     /// series of the same metric as `total` has different stages.
-    pub fn new<M: Metric>(total: &Histogram, stages: &EnumFamily<M, S>) -> Result<Self, Error> {
+    pub fn new<M: Metric>(total: &impl Total, stages: &EnumFamily<M, S>) -> Result<Self, Error> {
         let invalid = |reason| Err(Error::InvalidSetting { setting: "stages", reason });
         // Cloning a `static` handle also registers it.
-        let (total, stages) = (total.clone(), stages.clone());
-        let name = total.raw().name();
+        let (total, stages) = (total.to_timing(), stages.clone());
+        let series = total
+            .target()
+            .with_series(IfMissing::Skip, |place, guard| (place.slot, guard.cloned()));
+        let Some((slot, guard)) = series else {
+            return invalid("the total was rejected; call its `register` to see why".to_owned());
+        };
+        let histogram = match &total.0 {
+            TimingStorage::Nanoseconds(histogram) => Some(histogram.raw()),
+            TimingStorage::Exact(_) => None,
+        };
+        // Only the `static` handle of a histogram has no guard.
+        let (name, registry) = match &guard {
+            Some(guard) => (guard.definition().name.clone(), guard.registry().unwrap_or_default()),
+            None => (
+                histogram.map(RawHandle::name).unwrap_or_default(),
+                Registry::global().inner.clone(),
+            ),
+        };
         let count = S::VALUES.len();
-        for raw in [total.raw(), stages.raw()] {
+        for raw in histogram.into_iter().chain([stages.raw()]) {
             if raw.unit() != Unit::Nanoseconds {
                 let name = raw.name();
                 return invalid(format!("{name:?} must be registered with Unit::Nanoseconds"));
@@ -97,11 +148,9 @@ impl<S: LabelEnum> Stages<S> {
             return invalid(format!("the stages of {name} must be histograms or counters"));
         };
 
-        let registry = total.raw().registry().unwrap_or_default();
         let slowest =
             registry.with_tables(|tables| tables.slowest.get_or_create(&name, S::VALUES))?;
-        let guard = total.raw().guard();
-        Ok(Stages { total, guard, stages, slowest })
+        Ok(Stages { total, slot, guard, stages, slowest })
     }
 
     /// Records an operation and returns its duration, which is the sum of its stages. `id`
@@ -112,7 +161,6 @@ impl<S: LabelEnum> Stages<S> {
     /// read the clock, so the time since the last stage ended is not included.
     #[inline]
     pub fn finish(&self, timer: StageTimer<S>, id: u64) -> Duration {
-        let total = self.total.as_ref();
         let nanos = &timer.nanos[..S::VALUES.len()];
         let sum = nanos.iter().fold(0u64, |sum, nanos| sum.wrapping_add(*nanos));
         let durations = S::ALL.iter().zip(nanos);
@@ -125,7 +173,10 @@ impl<S: LabelEnum> Stages<S> {
                 durations.for_each(|(stage, nanos)| group.add(family.at(*stage), *nanos));
             }
         }
-        group.record(total, sum);
+        match &self.total.0 {
+            TimingStorage::Nanoseconds(histogram) => group.record(histogram, sum),
+            TimingStorage::Exact(_) => self.total.target().record_nanos(sum, 1),
+        }
         drop(group);
         self.offer(id, timer.start, sum, nanos);
         Duration::from_nanos(sum)
@@ -134,7 +185,7 @@ impl<S: LabelEnum> Stages<S> {
     #[inline]
     fn offer(&self, id: u64, start: Stamp, sum: u64, nanos: &[u64]) {
         if self.slowest.admits(sum) && self.is_registered() {
-            self.slowest.offer(self.total.as_ref().slot, id, start, sum, nanos);
+            self.slowest.offer(self.slot, id, start, sum, nanos);
         }
     }
 

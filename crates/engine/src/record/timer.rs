@@ -1,19 +1,213 @@
-//! Timers, which record the duration of every call, or of one call in N, in a histogram.
+//! Timers. Each public type wraps a [`Running`], and they differ only in how they hold the series.
 
+use super::current_trace::TraceIds;
 use super::histogram::HistogramRef;
-use crate::limits::MAX_SAMPLE_EVERY;
-use crate::time::{clock, timer_clock};
-use std::cell::Cell;
-use std::mem;
-use std::num::NonZeroU32;
+use super::owned::OwnedSeries;
+use super::target::Record;
+use crate::registry::allocation::NO_HDR_SLOT;
+use crate::{Histogram, Lookup, Stamp};
+use std::mem::ManuallyDrop;
 use std::time::Duration;
-use tachometer_kernel::record::sampling_word;
-use tachometer_kernel::sync::Ordering;
 
-/// A running timer. Records its [duration](crate::Histogram::record_duration) when it is stopped or
-/// dropped.
+/// A series that a timer can record in.
+#[diagnostic::on_unimplemented(
+    message = "a timer cannot record in `{Self}`",
+    note = "pass a reference to a `Timing` or a histogram, or a lookup of one"
+)]
+#[allow(private_bounds, reason = "the private trait seals this one")]
+pub trait Timed: TimerTarget {}
+
+#[diagnostic::do_not_recommend]
+impl<T: TimerTarget> Timed for T {}
+
+/// What a timer needs of its series.
+pub(crate) trait TimerTarget {
+    fn recorder(&self) -> impl Record;
+
+    /// Called when a timer starts. From then on, a series that is removed is not created again.
+    #[inline(always)]
+    fn reserve(&mut self) {}
+
+    /// Returns the histogram slot that has the series' sampling state. Without one, each call is
+    /// sampled.
+    fn sampling_slot(&self) -> u32 {
+        NO_HDR_SLOT
+    }
+}
+
+impl TimerTarget for OwnedSeries {
+    #[inline(always)]
+    fn recorder(&self) -> impl Record {
+        self.borrow()
+    }
+}
+
+/// The state of a timer. Each method that ends it takes the series, so it records at most once.
+#[derive(Debug)]
+pub(crate) struct Running<T: Timed> {
+    /// `None` if there is nothing to record any more.
+    series: Option<T>,
+    start: Stamp,
+    /// The number of times that the duration is recorded.
+    weight: u32,
+}
+
+impl<T: Timed> Running<T> {
+    #[inline(always)]
+    pub(crate) fn start(series: T) -> Self {
+        Running::with_weight(series, 1)
+    }
+
+    /// With a weight of zero, this does not read the clock.
+    #[inline(always)]
+    pub(super) fn with_weight(mut series: T, weight: u32) -> Self {
+        if weight == 0 {
+            return Running { series: None, start: Stamp::from_bits(0), weight };
+        }
+        series.reserve();
+        Running { series: Some(series), start: Stamp::now(), weight }
+    }
+
+    /// Records the time until `end`, and returns it.
+    #[inline(always)]
+    fn stop_at(&mut self, end: Stamp) -> Duration {
+        let nanos = end.ns_since(self.start);
+        if let Some(series) = self.series.take() {
+            series.recorder().record_nanos(nanos, self.weight.into());
+        }
+        Duration::from_nanos(nanos)
+    }
+
+    /// Stops now, but reads the clock only if there is something to record.
+    #[inline(always)]
+    pub(super) fn finish(&mut self) {
+        if self.series.is_some() {
+            self.stop_at(Stamp::now());
+        }
+    }
+
+    #[inline]
+    fn stop_with_exemplar(&mut self, ids: TraceIds) -> Duration {
+        let elapsed = Duration::from_nanos(self.start.elapsed_ns());
+        if let Some(series) = self.series.take() {
+            series.recorder().record_traced_duration(elapsed, ids);
+        }
+        elapsed
+    }
+
+    #[inline(always)]
+    fn lap<U: Timed>(&mut self, mut next: U) -> Running<U> {
+        next.reserve();
+        let now = Stamp::now();
+        self.stop_at(now);
+        Running { series: Some(next), start: now, weight: 1 }
+    }
+
+    #[inline(always)]
+    pub(super) fn discard(&mut self) {
+        self.series = None;
+    }
+}
+
+/// Makes each public timer record its time when it is dropped.
+macro_rules! record_on_drop {
+    ($([$($generics:tt)*] $timer:ty;)+) => {$(
+        impl<$($generics)*> Drop for $timer {
+            #[inline(always)]
+            fn drop(&mut self) {
+                self.0.finish();
+            }
+        }
+    )+};
+}
+pub(super) use record_on_drop;
+
+record_on_drop! {
+    [T: Timed] Stopwatch<T>;
+    [] Timer<'_>;
+    [] OwnedTimer;
+    [const N: usize] LookupTimer<'_, N>;
+}
+
+/// Defines the methods of a public timer, which wraps a `Running<$series>`.
+///
+/// A timer that has ended owns nothing, but the compiler would still call its destructor. These
+/// methods therefore put it in a `ManuallyDrop`.
+macro_rules! timer_methods {
+    ($series:ty) => {
+        #[inline(always)]
+        pub(crate) fn new(running: Running<$series>) -> Self {
+            Self(running)
+        }
+
+        /// Returns the time since the timer started, without recording it.
+        #[inline(always)]
+        pub fn elapsed(&self) -> Duration {
+            Duration::from_nanos(self.0.start.elapsed_ns())
+        }
+
+        /// Stops the timer, records the elapsed time and returns it.
+        #[inline(always)]
+        #[doc(alias = "observe_duration", alias = "stop_and_record")]
+        pub fn stop(self) -> Duration {
+            ManuallyDrop::new(self).0.stop_at(Stamp::now())
+        }
+
+        /// Like [`stop`](Self::stop), but also attaches the trace and span IDs as an
+        /// [exemplar](crate::Exemplar). See [`Histogram::record_with_exemplar`].
+        #[inline]
+        pub fn stop_with_exemplar(self, trace_id: [u8; 16], span_id: [u8; 8]) -> Duration {
+            ManuallyDrop::new(self).0.stop_with_exemplar((trace_id, span_id))
+        }
+
+        /// Stops the timer without recording, for example because the operation failed.
+        #[inline]
+        #[doc(alias = "stop_and_discard")]
+        pub fn discard(self) {
+            ManuallyDrop::new(self).0.discard();
+        }
+    };
+    ($series:ty, with lap) => {
+        timer_methods!($series);
+
+        /// Stops this timer, records its duration and starts one for `next` at the same instant.
+        /// `next` is a reference to a [`Timing`](crate::Timing) or a histogram, or a lookup of one.
+        ///
+        /// Consecutive phases then need one clock read each instead of two, and have no gap between
+        /// them.
+        #[inline(always)]
+        pub fn lap<U: Timed>(self, next: U) -> Stopwatch<U> {
+            Stopwatch(ManuallyDrop::new(self).0.lap(next))
+        }
+    };
+}
+
+/// A running timer, which records its time when it is stopped or dropped. `T` is a reference to a
+/// [`Timing`](crate::Timing) or a histogram, or a [lookup](crate::LookupOf) of one.
 ///
 /// A timer costs two reads of the time-stamp counter and one histogram update.
+///
+/// ```
+/// use tachometer::Timing;
+/// static APPEND: Timing = Timing::new("append_seconds", "Appending a batch.");
+/// static APPLY: Timing = Timing::new("apply_seconds", "Applying a batch.");
+/// let stopwatch = APPEND.start();
+/// // … append …
+/// let stopwatch = stopwatch.lap(&APPLY);
+/// // … apply …
+/// let took = stopwatch.stop();
+/// ```
+#[derive(Debug)]
+#[must_use = "a stopwatch that is dropped immediately measures nothing"]
+#[doc(alias = "HistogramTimer")]
+pub struct Stopwatch<T: Timed>(Running<T>);
+
+impl<T: Timed> Stopwatch<T> {
+    timer_methods!(T, with lap);
+}
+
+/// The [`Stopwatch`] of a [`Histogram`]. It records its [duration](Histogram#durations) when it is
+/// stopped or dropped.
 ///
 /// ```
 /// use tachometer::{Histogram, Unit};
@@ -25,223 +219,52 @@ use tachometer_kernel::sync::Ordering;
 /// ```
 #[derive(Debug)]
 #[must_use = "a timer that is dropped immediately measures nothing"]
-pub struct Timer<'a> {
-    histogram: HistogramRef<'a>,
-    /// The start time, in clock ticks.
-    start: u64,
-}
+pub struct Timer<'a>(Running<HistogramRef<'a>>);
 
 impl<'a> Timer<'a> {
-    #[inline(always)]
-    pub(crate) fn start(histogram: HistogramRef<'a>) -> Self {
-        Timer { histogram, start: clock::ticks() }
-    }
+    timer_methods!(HistogramRef<'a>);
 
-    /// Returns the time since the timer started, without recording it.
-    #[inline(always)]
-    pub fn elapsed(&self) -> Duration {
-        Duration::from_nanos(clock::elapsed_ns(self.start))
-    }
-
-    /// Stops the timer, records the elapsed time and returns it.
-    #[inline(always)]
-    pub fn stop(self) -> Duration {
-        let ns = clock::elapsed_ns(self.start);
-        self.histogram.record_nanos(ns, 1);
-        mem::forget(self);
-        Duration::from_nanos(ns)
-    }
-
-    /// Stops this timer, records its duration and starts the next timer at the same instant.
-    ///
-    /// Consecutive phases then need one clock read each instead of two, and have no gap between
-    /// them.
-    ///
-    /// ```
-    /// # let registry = tachometer::Registry::new();
-    /// # let histogram = |name| {
-    /// #     registry.metric(name, "A step.").unit(tachometer::Unit::Nanoseconds).histogram()
-    /// # };
-    /// let (append, apply) = (histogram("append_duration_seconds")?, histogram("apply_duration_seconds")?);
-    /// let timer = append.start();
-    /// // … append …
-    /// let timer = timer.lap(&apply);
-    /// // … apply …
-    /// timer.stop();
-    /// # Ok::<(), tachometer::Error>(())
-    /// ```
+    /// Stops this timer, records its duration and starts the next timer at the same instant; see
+    /// [`Stopwatch::lap`].
     #[inline(always)]
     pub fn lap<'b>(self, next: impl Into<HistogramRef<'b>>) -> Timer<'b> {
-        let histogram = next.into();
-        let now = clock::ticks();
-        self.histogram.record_nanos(clock::ns_between(self.start, now), 1);
-        mem::forget(self);
-        Timer { histogram, start: now }
-    }
-
-    /// Like [`Timer::stop`], but also attaches the trace and span IDs as an
-    /// [exemplar](crate::Exemplar), which takes a few more nanoseconds. See
-    /// [`Histogram::record_with_exemplar`](crate::Histogram::record_with_exemplar).
-    ///
-    /// ```
-    /// # let registry = tachometer::Registry::new();
-    /// # let metric = registry.metric("apply_duration_seconds", "Applying a batch.");
-    /// let apply = metric.unit(tachometer::Unit::Nanoseconds).histogram()?;
-    /// let timer = apply.start();
-    /// // … the work …
-    /// let took = timer.stop_with_exemplar(*b"a trace, 16 byte", *b"8 a span");
-    /// # Ok::<(), tachometer::Error>(())
-    /// ```
-    pub fn stop_with_exemplar(self, trace_id: [u8; 16], span_id: [u8; 8]) -> Duration {
-        let elapsed = self.elapsed();
-        let (target, value) = self.histogram.slot_and_value_for(elapsed);
-        target.record_with_exemplar(value, trace_id, span_id);
-        mem::forget(self);
-        elapsed
-    }
-
-    /// Stops the timer without recording, for example because the operation failed.
-    pub fn discard(self) {
-        mem::forget(self);
+        Timer(ManuallyDrop::new(self).0.lap(next.into()))
     }
 }
 
-impl Drop for Timer<'_> {
-    fn drop(&mut self) {
-        self.histogram.record_nanos(clock::elapsed_ns(self.start), 1);
-    }
-}
-
-/// A timer that samples one in N calls on average, and records each sample with weight N. Use it
-/// where timing every call costs too much.
+/// A running timer that keeps its histogram alive, so that it can be returned, stored or sent to
+/// another thread. It records its duration when it is stopped or dropped.
 ///
-/// Calls are sampled at random, independently for each histogram and thread, so sampling does not
-/// synchronize with a periodic workload. The gaps between samples are uniform from 1 to 2N − 1, and
-/// the first call is as likely to be sampled as any other. The count and sum are therefore unbiased
-/// estimates, even for a timer that is rarely started.
-///
-/// N is capped at [`MAX_SAMPLE_EVERY`]. A thread that has no recording storage of its own cannot
-/// sample, so it times every call. Every call is also timed in a simulation, whether under madsim
-/// or with a [`TimerClock`](crate::TimerClock).
+/// ```
+/// use tachometer::{OwnedTimer, Timing};
+/// struct Job {
+///     queued: OwnedTimer,
+/// }
+/// fn enqueue(wait: &Timing) -> Job {
+///     Job { queued: wait.start_owned() }
+/// }
+/// ```
 #[derive(Debug)]
 #[must_use = "a timer that is dropped immediately measures nothing"]
-pub struct SampledTimer<'a> {
-    histogram: HistogramRef<'a>,
-    /// The start time, in clock ticks.
-    start: u64,
-    /// The number of calls that this sample represents, or zero if the call is not sampled.
-    weight: u32,
+pub struct OwnedTimer(Running<OwnedSeries>);
+
+impl OwnedTimer {
+    timer_methods!(OwnedSeries, with lap);
 }
 
-impl<'a> SampledTimer<'a> {
-    #[inline(always)]
-    pub(crate) fn start(histogram: HistogramRef<'a>, one_in: NonZeroU32) -> Self {
-        let weight = draw(histogram.slot, one_in.get());
-        let start = if weight == 0 { 0 } else { clock::ticks() };
-        SampledTimer { histogram, start, weight }
-    }
-
-    /// Stops the timer and records its duration if this call was sampled.
-    #[inline(always)]
-    pub fn stop(self) {
-        self.finish();
-        mem::forget(self);
-    }
-
-    /// Stops the timer without recording.
-    pub fn discard(self) {
-        mem::forget(self);
-    }
-
-    #[inline(always)]
-    fn finish(&self) {
-        if self.weight != 0 {
-            self.histogram.record_nanos(clock::elapsed_ns(self.start), self.weight.into());
-        }
-    }
-}
-
-impl Drop for SampledTimer<'_> {
-    #[inline(always)]
-    fn drop(&mut self) {
-        self.finish();
-    }
-}
-
-/// Returns this call's weight, or zero if it is not sampled.
+/// The [`Stopwatch`] of a series in a [`Family`](crate::Family). It records its
+/// [duration](Histogram#durations) when it is stopped or dropped.
 ///
-/// Each thread has one word of sampling state for each histogram. Its low 32 bits count down to the
-/// next sample. The high bits hold the N with which the current gap was drawn. The next sample uses
-/// that N as its weight, not the N of its own call site. The estimates then stay unbiased even if
-/// call sites with different N share a histogram.
-#[inline(always)]
-fn draw(slot: u32, one_in: u32) -> u32 {
-    let Some(word) = sampling_word(slot) else { return 1 };
-    // Relaxed, here and below: the word belongs to this thread, and snapshots do not read it.
-    let countdown = word.load(Ordering::Relaxed);
-    if countdown as u32 > 1 {
-        word.store(countdown - 1, Ordering::Relaxed);
-        return 0;
-    }
-    start_next_gap(slot, one_in, countdown)
-}
-
-/// The slow path of [`draw`]: draws the gap to the next sample, and returns this call's weight.
-#[cold]
-#[inline(never)]
-fn start_next_gap(slot: u32, one_in: u32, countdown: u64) -> u32 {
-    // A simulation must be reproducible, so it times every call. Sampling could differ between two
-    // runs, because a sampling word keeps its countdown when another thread reuses it.
-    if cfg!(madsim) || timer_clock::is_installed() {
-        return 1;
-    }
-    let Some(word) = sampling_word(slot) else { return 1 };
-    // The gap must fit in the low 32 bits.
-    let one_in = one_in.min(MAX_SAMPLE_EVERY);
-    let n = u64::from(one_in);
-    let weight = match countdown as u32 {
-        // A countdown of zero means that no gap has been drawn yet. Draw the first gap, and sample
-        // this call only if that gap is 1.
-        0 => match first_gap(random(), n) {
-            1 => one_in,
-            gap => {
-                word.store(n << 32 | (gap - 1), Ordering::Relaxed);
-                return 0;
-            }
-        },
-        _ => (countdown >> 32) as u32,
-    };
-    let gap = 1 + (random() >> 32) % (2 * n - 1);
-    word.store(n << 32 | gap, Ordering::Relaxed);
-    weight
-}
-
-/// Draws the first gap so that the first call is as likely to be sampled as any other.
+/// The series is created when the timer starts. If the application removes the series before the
+/// timer stops, the series stays removed and nothing is recorded. If the series expires instead,
+/// the timer creates it again.
 ///
-/// With gaps uniform from 1 to 2N - 1, an arbitrary call is k calls from the next sample with
-/// probability `(2N - k) / (N * (2N - 1))`. The smaller of two distinct random numbers from 1 to 2N
-/// has the same distribution, so this function draws two such numbers and returns the smaller.
-pub(super) fn first_gap(random: u64, n: u64) -> u64 {
-    let first = (random >> 32) % (2 * n);
-    let second = u64::from(random as u32) % (2 * n - 1);
-    // Make `second` skip over the value of `first`, so that the two numbers are distinct.
-    1 + first.min(if second < first { second } else { second + 1 })
-}
+/// A family keeps a record of only its latest removals. If 1,024 or more of its series are removed
+/// while the timer runs, an expired series is therefore treated as removed.
+#[derive(Debug)]
+#[must_use = "a timer that is dropped immediately measures nothing"]
+pub struct LookupTimer<'a, const N: usize>(Running<Lookup<'a, Histogram, N>>);
 
-/// Returns the next number from a thread-local xorshift64 generator (Marsaglia 2003).
-fn random() -> u64 {
-    thread_local!(static STATE: Cell<u64> = const { Cell::new(0) });
-    let mut x = match STATE.get() {
-        // Zero means unseeded. Seed from the address of this thread's `STATE` and the clock, and
-        // avoid zero.
-        0 => {
-            (STATE.with(|state| state.as_ptr().addr()) as u64 ^ clock::ticks().rotate_left(32)) | 1
-        }
-        seeded => seeded,
-    };
-    x ^= x << 13;
-    x ^= x >> 7;
-    x ^= x << 17;
-    STATE.set(x);
-    x
+impl<'a, const N: usize> LookupTimer<'a, N> {
+    timer_methods!(Lookup<'a, Histogram, N>, with lap);
 }

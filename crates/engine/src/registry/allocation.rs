@@ -3,7 +3,7 @@
 //! A float histogram counts each value twice: in the buckets of its declared bounds, and in
 //! fine-grained HDR buckets. The HDR buckets have a separate slot.
 
-use tachometer_kernel::retire;
+use tachometer_kernel::retire_with_keeper;
 use tachometer_kernel::slots::{AllocError, Class, SlotRange, Slots};
 use tachometer_model::definition::DefinitionExt as _;
 use tachometer_model::durations::DurationScale;
@@ -12,6 +12,23 @@ use tachometer_model::{Definition, Kind, Precision};
 /// Stands in for the HDR slot of a series that has none, either because the series is not a float
 /// histogram or because no slot was available.
 pub(crate) const NO_HDR_SLOT: u32 = u32::MAX;
+
+/// Where one series records.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Place {
+    /// The first slot.
+    pub(crate) slot: u32,
+    /// The slot of a float histogram's HDR buckets, or [`NO_HDR_SLOT`].
+    pub(crate) hdr_slot: u32,
+}
+
+impl Place {
+    /// The place of a series that is not a float histogram.
+    #[inline(always)]
+    pub(crate) const fn of(slot: u32) -> Place {
+        Place { slot, hdr_slot: NO_HDR_SLOT }
+    }
+}
 
 /// The class of slots that a metric needs.
 pub(super) fn class_of(definition: &Definition) -> Class {
@@ -31,7 +48,7 @@ pub(super) fn width_of(definition: &Definition) -> usize {
 }
 
 /// Whether the first slot of a series of `kind` holds the bits of an `f64`.
-pub(super) fn is_float(kind: Kind) -> bool {
+pub(crate) fn is_float(kind: Kind) -> bool {
     matches!(kind, Kind::FloatCounter | Kind::FloatHistogram)
 }
 
@@ -80,11 +97,13 @@ pub(crate) fn allocate_hdr_slot(slots: &mut Slots, definition: &Definition) -> u
     range.map_or(NO_HDR_SLOT, |range| slot_to_u32(range.slot))
 }
 
-/// Releases a slot from [`allocate_hdr_slot`].
-pub(crate) fn retire_hdr_slot(hdr_slot: u32, precision: Precision) {
+/// Releases a slot from [`allocate_hdr_slot`]. `cells` are the other slots of its series, if timers
+/// can hold a reference to them.
+pub(crate) fn retire_hdr_slot(hdr_slot: u32, precision: Precision, cells: Option<SlotRange>) {
     if hdr_slot != NO_HDR_SLOT {
         let class = Class::Histogram(precision.figures());
-        retire(SlotRange { class, slot: hdr_slot as usize, len: 1 });
+        let range = SlotRange { class, slot: hdr_slot as usize, len: 1 };
+        retire_with_keeper(range, cells.unwrap_or(range));
     }
 }
 

@@ -167,7 +167,7 @@ impl Registry {
 
     /// Keeps the series of `guard` from being unregistered. Returns `false` if they were
     /// unregistered in the meantime.
-    fn pin(&self, guard: &SlotGuard) -> bool {
+    pub(crate) fn pin(&self, guard: &SlotGuard) -> bool {
         let _setup = locks::setup();
         let _tables = self.inner.lock();
         for registration in guard.owners() {

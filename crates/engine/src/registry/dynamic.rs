@@ -10,7 +10,6 @@
 mod acquire;
 mod aliases;
 mod bloom_filter;
-#[cfg(feature = "derive")]
 mod derived;
 mod encoding;
 mod insert;
@@ -26,7 +25,7 @@ pub(crate) use insert::{Format, Purpose};
 pub(super) use key::RecentKeys;
 pub(crate) use key::hash_of;
 
-use super::allocation::is_float;
+use super::allocation::{Place, is_float};
 use super::idle::IdleState;
 use super::registration::{Registration, SlotGuard};
 use super::scope::Scope;
@@ -35,7 +34,7 @@ use crate::Kind;
 use crate::options::Encoding;
 use aliases::Aliases;
 use bloom_filter::BloomFilter;
-use key::{Field, Packed, are_short, has_value, is_key, is_short_key};
+use key::{Field, Packed, are_short, has_value, is_key};
 use once_cell::race::OnceBox;
 use removals::Removals;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
@@ -125,6 +124,8 @@ pub(crate) struct Member {
     /// A revocable claim on the series' storage slot. Updates obtain the slot from this lease,
     /// until the series expires.
     pub(crate) lease: Lease,
+    /// See [`Place::hdr_slot`].
+    hdr_slot: u32,
     /// The owner of the series' slots. The reference is weak, because a strong reference would
     /// count as a handle and keep the series from expiring.
     registration: Weak<Registration>,
@@ -134,11 +135,13 @@ pub(crate) struct Member {
     /// [some updates](DynamicFamily::updates_touch). Comparing values is not enough, because a gauge can be set to the same value
     /// repeatedly.
     is_touched: AtomicBool,
+    /// Whether lookups may take references to the series' slots; see [`acquire`]. It is set under
+    /// the family's `members` lock, and never cleared.
+    lends_slots: AtomicBool,
 }
 
 /// An index in a [`MemberList`]. Each member has a slot and a process has fewer than 2^24 slots, so
-/// three bytes are enough. This keeps a [`Member`] at five words. Relaxed: all accesses hold the
-/// family's `members` lock.
+/// three bytes are enough. Relaxed: all accesses hold the family's `members` lock.
 #[derive(Debug, Default)]
 struct Position([AtomicU8; 3]);
 
@@ -164,6 +167,12 @@ impl Hashed for Member {
 }
 
 impl Member {
+    /// Returns the place of the series. `slot` comes from its lease.
+    #[inline(always)]
+    pub(crate) fn place(&self, slot: u32) -> Place {
+        Place { slot, hdr_slot: self.hdr_slot }
+    }
+
     /// Marks the member as used. Relaxed: a snapshot waits for the updates in progress before it
     /// sweeps, which makes the flag visible to the sweep.
     #[inline(always)]
@@ -234,6 +243,11 @@ impl DynamicFamily {
         (&self.constant_labels).into()
     }
 
+    /// Whether the registry rejected the family, so that one slot counts all of its updates.
+    pub(crate) fn is_rejected(&self) -> bool {
+        self.is_rejected
+    }
+
     /// Whether the family was unregistered.
     pub(crate) fn has_ended(&self) -> bool {
         self.has_ended.load(Ordering::Acquire)
@@ -255,13 +269,13 @@ impl DynamicFamily {
         )
     }
 
-    /// Like [`Self::get`], but faster for short values.
+    /// Like [`Self::get`], but faster for short values whose number is known after inlining.
     #[inline(always)]
-    pub(crate) fn get_array<'a, const N: usize>(
+    pub(crate) fn get_inlined<'a>(
         &'a self,
         access: &'a impl InUpdate,
         hash: u64,
-        values: &[Packed<'_>; N],
+        values: &[Packed<'_>],
     ) -> Option<&'a Member> {
         if !are_short(values.iter().map(|value| value.as_text())) {
             return self.get(access, hash, values);
@@ -270,19 +284,29 @@ impl DynamicFamily {
             access,
             hash,
             #[inline(always)]
-            |member| is_short_key(&member.key, values),
+            |member| {
+                if member.key.len() != values.len() {
+                    return false;
+                }
+                for (value, field) in values.iter().zip(&*member.key) {
+                    if !value.has_field(field) {
+                        return false;
+                    }
+                }
+                true
+            },
         )
     }
 
-    /// Returns the slot in which `access` can update the series of `values`, and cancels a pending
-    /// expiry of that series. Returns the slot of the overflow series if `values` cannot become a
+    /// Returns the place in which `access` can update the series of `values`, and cancels a pending
+    /// expiry of that series. Returns the place of the overflow series if `values` cannot become a
     /// member, and `None` if the series must be created first.
-    pub(crate) fn slot_for_update(
+    pub(crate) fn place_for_update(
         &self,
         access: &Access,
         hash: u64,
         values: &[Packed<'_>],
-    ) -> Option<u32> {
+    ) -> Option<Place> {
         // Load this before the lookup, so that the lookup finds the member that made the family
         // full.
         let is_full = self.is_full.load(Ordering::Acquire);
@@ -291,7 +315,7 @@ impl DynamicFamily {
             if self.updates_touch() {
                 member.touch();
             }
-            return Some(slot);
+            return Some(member.place(slot));
         }
         let is_exported = self.is_rejected || self.is_overflow_exported.load(Ordering::Acquire);
         let is_refused = is_full || is_exported && !self.are_valid(values);
@@ -299,7 +323,7 @@ impl DynamicFamily {
             return None;
         }
         self.count_overflow(hash, values);
-        Some(self.overflow.slot() as u32)
+        Some(self.overflow.place())
     }
 
     /// Records that an update for the label `values` with `hash` went to the overflow series. That
@@ -418,8 +442,8 @@ mod tests {
 
     #[test]
     #[cfg(target_pointer_width = "64")]
-    fn a_member_and_its_state_take_five_words_each() {
-        assert_eq!([size_of::<Member>(), size_of::<MemberState>()], [40, 40]);
+    fn a_member_takes_six_words_and_its_state_five() {
+        assert_eq!([size_of::<Member>(), size_of::<MemberState>()], [48, 40]);
     }
 
     #[test]

@@ -5,7 +5,7 @@
 //! through a [`SlotGuard`]. Handles that could not get a slot all write to one shared sink slot.
 
 use super::allocation::{
-    Allocation, NO_HDR_SLOT, class_of, is_float, retire_hdr_slot, slot_to_u32, width_of,
+    Allocation, NO_HDR_SLOT, Place, class_of, is_float, retire_hdr_slot, slot_to_u32, width_of,
 };
 use super::borrowed_slots::BorrowedSlots;
 use super::scope::Scope;
@@ -16,7 +16,7 @@ use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
 use tachometer_kernel::binding::Route;
-use tachometer_kernel::refs::SlotRef;
+use tachometer_kernel::refs::{Slot, SlotRef};
 use tachometer_kernel::retire;
 use tachometer_kernel::slots::{SINK, SlotRange};
 use tachometer_model::durations::DurationScale;
@@ -266,7 +266,7 @@ impl Drop for Registration {
             retire(range);
         }
         if let Some(&RareContent::FloatHistogram(_, hdr_slot)) = self.rare_content() {
-            retire_hdr_slot(hdr_slot, self.definition.precision);
+            retire_hdr_slot(hdr_slot, self.definition.precision, self.range());
         }
         // If a standalone series is dropped without having ended, the registry has evicted it.
         if let Some(borrowed) = self.borrowed()
@@ -298,6 +298,7 @@ impl Drop for SlotGuard {
 }
 
 impl SlotGuard {
+    #[inline]
     pub(super) fn new(registration: Arc<Registration>) -> SlotGuard {
         SlotGuard { registration: ManuallyDrop::new(registration) }
     }
@@ -393,6 +394,18 @@ impl SlotGuard {
         }
     }
 
+    #[inline]
+    pub(crate) fn place(&self) -> Place {
+        Place { slot: self.slot() as u32, hdr_slot: self.hdr_slot() }
+    }
+
+    /// Whether this is the overflow series of a family.
+    #[inline]
+    pub(crate) fn is_overflow_series(&self) -> bool {
+        self.registration.has(Flag::Pinned)
+            && self.registration.labels().any(|labels| labels.get("overflow") == Some("true"))
+    }
+
     /// Returns the definition that the slot was allocated for.
     #[inline]
     pub(crate) fn definition(&self) -> &Arc<Definition> {
@@ -415,10 +428,12 @@ impl SlotGuard {
         self.has_other_handles() || self.has_timers()
     }
 
-    /// Whether an owned timer or a timed future holds the slot. This asks each thread, so it is
-    /// slower than [`SlotGuard::has_other_handles`].
+    /// Whether an owned timer, a timed future or a gauge's guard holds the slot. This asks each
+    /// thread, so it is slower than [`SlotGuard::has_other_handles`].
     pub(super) fn has_timers(&self) -> bool {
-        self.definition().kind == Kind::Histogram && SlotRef::exists(self.slot())
+        let definition = self.definition();
+        !matches!(definition.kind, Kind::Counter | Kind::FloatCounter)
+            && SlotRef::exists(Slot::of(class_of(definition), self.slot()))
     }
 
     /// Like [`SlotGuard::has_other_holders`], without the timers.
@@ -450,6 +465,7 @@ impl SlotGuard {
     /// `raw` comes from `into_raw`. At most one of the values made from it is dropped, and none is
     /// used after that.
     #[allow(unsafe_code)]
+    #[inline]
     pub unsafe fn from_raw(raw: *const ()) -> SlotGuard {
         // SAFETY: `into_raw` leaked one strong reference, which the caller passes on.
         SlotGuard::new(unsafe { Arc::from_raw(raw.cast()) })
@@ -490,7 +506,7 @@ mod tests {
         let family: crate::Family<crate::Histogram, 1> = family.unwrap();
         let (found, member) = (family.handle(["small"]), family.member(["large"]));
         let notifications = |handle: &crate::Histogram, drop_one: fn(&crate::Histogram)| {
-            let guard = handle.raw().guard().unwrap();
+            let guard = handle.raw().with_guard(|guard| guard.cloned()).unwrap();
             let scope = guard.registration.scope.as_ref().unwrap();
             let before = scope.dropped_handles();
             drop_one(handle);

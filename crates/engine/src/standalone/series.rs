@@ -397,7 +397,7 @@ impl Drop for Series {
         if self.locked_values.is_none() {
             let slots = self.slots();
             retire(slots::SlotRange { class: Class::Scalar, slot: slots.start, len: slots.len() });
-            retire_hdr_slot(*self.hdr_slot.get_mut(), HDR_PRECISION);
+            retire_hdr_slot(*self.hdr_slot.get_mut(), HDR_PRECISION, None);
         }
     }
 }

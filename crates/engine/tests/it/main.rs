@@ -19,6 +19,7 @@ mod floats;
 mod fork;
 mod fork_state;
 mod full_arena;
+mod guards;
 mod handles;
 mod hdr_log;
 mod histogram_units;
@@ -42,6 +43,7 @@ mod removal;
 #[cfg(not(tachometer_portable))]
 mod reserved_memory;
 mod safety;
+mod same_methods;
 mod scopes;
 mod shutdown;
 mod stages;

@@ -5,7 +5,9 @@ use super::while_running;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
-use tachometer::{Family, Histogram, Operations, Registry};
+use tachometer::{
+    Buckets, Family, FamilyOf, Histogram, Operations, Registry, Timing, UpDownCounter,
+};
 use test_support::{manual_engine, run_isolated};
 
 /// Keeps `item` for a while, and returns one that this thread or another has passed earlier.
@@ -45,6 +47,71 @@ fn each_owned_timer_is_counted_although_its_series_is_removed_when_idle() {
         drop(places);
         count();
         assert_eq!(counted, started);
+    });
+}
+
+#[test]
+fn each_timer_and_guard_of_a_lookup_is_counted_although_idle_series_expire() {
+    run_isolated(|| {
+        let registry = Registry::new();
+        let engine = manual_engine(&registry);
+        let metric = |name| {
+            registry
+                .metric(name, "By key.")
+                .keys(["key"])
+                .expire_after(Duration::ZERO)
+                .limit(10_000)
+        };
+        let waits: FamilyOf<Timing, u64> =
+            metric("wait").buckets(Buckets::Fixed(&[1.0])).family_of().unwrap();
+        let open: FamilyOf<UpDownCounter, u64> = metric("open").family_of().unwrap();
+        let (steps, places) = (AtomicU64::new(0), [const { Mutex::new(None) }; 61]);
+        let (mut last, mut counted) = (engine.refresh(), 0);
+        let mut count = || {
+            let now = engine.refresh();
+            counted += now.since(&last).histogram("wait").map_or(0, |new| new.count());
+            last = now;
+        };
+        let started = while_running(
+            100,
+            &|| {
+                let step = steps.fetch_add(1, Ordering::Relaxed);
+                let key = step / 8 % 2_000;
+                drop(exchange(&places, step, (waits.at(key).start_owned(), open.at(key).track(1))));
+            },
+            |_| count(),
+        );
+        (0..4).for_each(|_| count());
+        drop(places);
+        (0..6).for_each(|_| count());
+        assert_eq!(counted, started);
+        // An up-down counter expires only at zero.
+        assert_eq!(last.len(), 0);
+    });
+}
+
+#[test]
+fn the_guard_of_a_lookup_never_subtracts_from_the_next_series_of_its_slot() {
+    run_isolated(|| {
+        // Without an engine, this registry drops a removed series at once.
+        let registry = Registry::new();
+        let open = registry.metric("open", "By key.").keys(["key"]).family_of();
+        let open: FamilyOf<UpDownCounter, u64> = open.unwrap();
+        let engine = manual_engine(&Registry::new());
+        let (steps, places) = (AtomicU64::new(0), [const { Mutex::new(None) }; 61]);
+        let step = || {
+            let step = steps.fetch_add(1, Ordering::Relaxed);
+            drop(exchange(&places, step, open.at(step % 4).track(1)));
+        };
+        let mut untouched = Vec::new();
+        while_running(200, &step, |_| {
+            open.clear();
+            engine.refresh();
+            let metric = registry.metric("untouched", "Untouched.");
+            untouched.push(metric.label("n", untouched.len().to_string()).counter().unwrap());
+        });
+        drop(places);
+        assert!(untouched.iter().all(|counter| counter.value() == 0));
     });
 }
 

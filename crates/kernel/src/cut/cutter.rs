@@ -18,7 +18,7 @@ use crate::limits::MAX_STRAGGLERS;
 use crate::platform::clock::monotonic;
 use crate::platform::time::Instant;
 use crate::refs::SlotRef;
-use crate::retired::{RETIRED, Retired};
+use crate::retired::{RETIRED, Retired, RetiredRange};
 use crate::shard::close_gates;
 use crate::shared::Shared;
 use crate::slots::{Class, SlotRange};
@@ -89,7 +89,7 @@ pub struct Cutter {
     /// Slots and memory that are to be freed once no update can still use them.
     retired: Retired,
     /// Retired slots in which the holder of a [`SlotRef`] may still begin an update.
-    referenced: Vec<SlotRange>,
+    referenced: Vec<RetiredRange>,
     /// The total number of bytes read from journals.
     journal_bytes: u64,
     /// The time of the latest cut or poll, which includes `skipped`.
@@ -159,7 +159,7 @@ impl Cutter {
     /// Whether any retired slots are waiting for a cut to free them.
     pub(crate) fn has_retired(&self) -> bool {
         !(self.retired.slots.is_empty() && RETIRED.lock().slots.is_empty())
-            || self.referenced.iter().any(|range| !SlotRef::exists_in(*range))
+            || self.referenced.iter().any(|range| !SlotRef::exists_in(range.keeper))
     }
 
     /// Decides what this cut may free. That must precede the flip, so that the cut includes the
@@ -169,7 +169,7 @@ impl Cutter {
         self.retired.memory.extend(memory);
         slots.append(&mut self.referenced);
         for range in slots {
-            if SlotRef::exists_in(range) {
+            if SlotRef::exists_in(range.keeper) {
                 self.referenced.push(range);
             } else {
                 self.retired.slots.push(range);
@@ -416,7 +416,7 @@ impl Cutter {
     /// Resets the totals of the retired slots, and moves the slots to `recycled`.
     fn recycle(&mut self) {
         let Some(shared) = domain().shared() else { return };
-        for range in self.retired.slots.drain(..) {
+        for RetiredRange { range, .. } in self.retired.slots.drain(..) {
             for slot in range.slot..range.slot + range.len {
                 match range.class {
                     Class::Scalar => self.scalars.reset(shared, slot),

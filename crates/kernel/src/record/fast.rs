@@ -238,6 +238,32 @@ impl FastAccess {
         write(update);
     }
 
+    /// Like [`try_observe_with_hdr`], `n` times. `hdr` has the slot of the HDR histogram and the
+    /// value to record there.
+    #[inline(always)]
+    pub fn try_observe(
+        &self,
+        slot: u32,
+        offset: u16,
+        value: f64,
+        n: u64,
+        hdr: Option<(u32, u64)>,
+    ) -> bool {
+        // Only the counter is checked against the gate, because it has the higher of the two slots.
+        let counter = u64::from(slot) + u64::from(offset);
+        if !self.buffer.gate_admits::<SCALAR_GATE>(counter) {
+            return false;
+        }
+        if let Some((slot, value)) = hdr
+            && !self.try_apply(Update::Record { slot, value, n })
+        {
+            return false;
+        }
+        scalars::add(self.buffer, counter as usize, n);
+        scalars::add_float(self.buffer, slot as usize, value * n as f64);
+        true
+    }
+
     /// Makes an update. Returns `false` without an effect if the thread must use an [`Access`].
     #[inline(always)]
     pub fn try_apply(&self, update: Update) -> bool {
@@ -245,6 +271,9 @@ impl FastAccess {
         match update {
             Update::Add { slot, n } if buffer.gate_admits::<SCALAR_GATE>(slot.into()) => {
                 scalars::add(buffer, slot as usize, n);
+            }
+            Update::AddFloat { slot, value } if buffer.gate_admits::<SCALAR_GATE>(slot.into()) => {
+                scalars::add_float(buffer, slot as usize, value);
             }
             Update::Gauge { slot, change } if buffer.gate_admits::<GAUGE_GATE>(slot.into()) => {
                 change_gauge(buffer.gauges(), slot as usize, change);

@@ -131,6 +131,8 @@ pub enum Site {
     RefRecheck,
     /// Keeping a retired slot that has a reference.
     RefKeepsSlot,
+    /// Retiring a slot only after the updates that may still take a reference to it.
+    RefAfterLookup,
     /// Keeping a value that has a reference when its owner is dropped.
     RefKeepsValue,
     /// Keeping a closed cohort until a cut has waited for the requests that are joining it.

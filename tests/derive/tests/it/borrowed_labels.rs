@@ -4,6 +4,7 @@ use crate::assert_has;
 use renamed::{Counter, FamilyOf, Labels, LookupOf, Metrics, Registry, Stopwatch, Timing};
 use std::any::Any;
 use std::future::ready;
+use std::num::NonZeroU32;
 use std::sync::Arc;
 use std::task::{Context, Waker};
 use test_support::manual_engine;
@@ -50,7 +51,9 @@ async fn handler(store: Arc<Store>, table: String) {
         store.by_struct.at(Borrowed { table: &table }).start(),
         store.by_reference.at(&owned).start(),
     );
-    store.rows.at(&table).add(ready(3).await);
+    let sampled = store.by_struct.at(Borrowed { table: &table }).start_sampled(NonZeroU32::MIN);
+    store.rows.at(&table).add(store.by_tuple.at((&table, 1)).time_future(ready(3)).await);
+    sampled.discard();
 }
 
 #[test]
@@ -62,7 +65,7 @@ fn a_lookup_and_its_stopwatch_cross_an_await_in_a_spawned_future() {
     let expected = [
         r#"by_str_seconds_count{table="users"} 2"#,
         r#"by_option_seconds_count{table="users"} 2"#,
-        r#"by_tuple_seconds_count{shard="1",table="users"} 2"#,
+        r#"by_tuple_seconds_count{shard="1",table="users"} 4"#,
         r#"by_struct_seconds_count{table="users"} 2"#,
         r#"by_reference_seconds_count{table="users"} 2"#,
         r#"rows_total{table="users"} 6"#,

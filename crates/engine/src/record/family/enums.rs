@@ -264,7 +264,7 @@ impl<M: Metric, L: EnumLabels> EnumFamily<M, L> {
     /// Returns a reference to the series for `labels`.
     #[inline(always)]
     pub fn at(&self, labels: L) -> M::Ref<'_> {
-        let reference = |route, offset| M::at(SeriesAt { route, offset, family: PhantomData });
+        let reference = |route, offset| M::at(SeriesAt { route, offset, family: &self.raw });
         let (first, index) = (self.raw.route(), labels.index());
         // The compiler removes the check of the index for enums that `labels!` declares.
         if first.is_ready() && index < L::COUNT {

@@ -1,5 +1,6 @@
 //! Label values that are hashed once and used with several families.
 
+use super::search::Key;
 use crate::registry::dynamic::key::{Packed, hash_of};
 use std::fmt;
 
@@ -38,6 +39,13 @@ impl<'a, const N: usize> LabelSet<'a, N> {
     #[inline(always)]
     pub(super) fn from_packed(values: [Packed<'a>; N]) -> Self {
         LabelSet { hash: hash_of(&values), values }
+    }
+}
+
+impl<const N: usize> Key for LabelSet<'_, N> {
+    #[inline(always)]
+    fn with_packed<T>(&self, f: impl FnOnce(u64, &[Packed<'_>]) -> T) -> T {
+        f(self.hash, &self.values)
     }
 }
 

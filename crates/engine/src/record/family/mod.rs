@@ -1,16 +1,26 @@
 //! Families: metrics with several series that are distinguished by labels.
 //!
-//! [`EnumFamily`] takes its label values from Rust enums and finds a series by index, without
-//! hashing. [`Family`] takes values that are known only at run time, and finds an existing series
-//! in a shared table without locking or allocating. A [`Family`] limits the number of its series
-//! and can expire idle series. [`TypedFamily`] does the same for labels that are not all strings.
+//! [`FamilyOf`](crate::FamilyOf) takes label values that are known only at run time, and finds an
+//! existing series in a shared table without locking or allocating. It limits the number of its
+//! series and can expire idle series. [`Family`](crate::Family) and
+//! [`TypedFamily`](crate::TypedFamily) differ from it only in how they take their labels: all three
+//! are a [`lazy`] declaration, a [`table`] and a [`search`].
+//!
+//! [`EnumFamily`](crate::EnumFamily) takes its label values from Rust enums and finds a series by
+//! index, without hashing.
 
+mod digest;
 pub(crate) mod dynamic;
+pub(crate) mod element;
 pub(crate) mod enums;
 pub(crate) mod kept;
 pub(crate) mod label_set;
+pub(crate) mod labels;
 mod lazy;
 pub(crate) mod lookup;
+pub(crate) mod of;
+mod search;
+pub(crate) mod table;
 pub(crate) mod typed;
 pub(crate) mod typed_labels;
 
@@ -21,15 +31,16 @@ use super::histogram::{Histogram, HistogramRef};
 use super::updown::{UpDownCounter, UpDownCounterRef};
 use crate::Kind;
 use crate::registry::SlotGuard;
+use element::Element;
 use std::fmt;
-use std::marker::PhantomData;
 use tachometer_kernel::binding::Route;
 
-/// A metric type that a family can contain: [`Counter`], [`UpDownCounter`], [`Gauge`] or
+/// A metric type that a [`Family`](crate::Family), a [`TypedFamily`](crate::TypedFamily) or an
+/// [`EnumFamily`](crate::EnumFamily) can contain: [`Counter`], [`UpDownCounter`], [`Gauge`] or
 /// [`Histogram`].
 ///
 /// This trait is sealed and cannot be implemented for other types.
-pub trait Metric: sealed::Sealed + fmt::Debug + Sized + 'static {
+pub trait Metric: Element + fmt::Debug + Sized + 'static {
     /// The reference type that a lookup in an [`EnumFamily`](crate::EnumFamily) returns.
     type Ref<'a>: Copy + fmt::Debug;
     #[doc(hidden)]
@@ -48,7 +59,7 @@ pub struct SeriesAt<'a> {
     route: Route,
     /// The distance from the first series, in slots.
     offset: u32,
-    family: PhantomData<&'a ()>,
+    family: &'a RawHandle,
 }
 
 impl SlotGuard {
@@ -56,14 +67,6 @@ impl SlotGuard {
     pub fn into_handle<M: Metric>(self) -> Option<M> {
         (self.definition().kind == M::KIND).then(|| M::handle(RawHandle::bound(self)))
     }
-}
-
-mod sealed {
-    pub trait Sealed {}
-    impl Sealed for super::Counter {}
-    impl Sealed for super::UpDownCounter {}
-    impl Sealed for super::Gauge {}
-    impl Sealed for super::Histogram {}
 }
 
 /// Implements [`Metric`] for a handle type whose series holds a single number.
@@ -74,7 +77,7 @@ macro_rules! scalar_metric {
             const KIND: Kind = Kind::$handle;
             #[inline(always)]
             fn at(SeriesAt { route, offset, family }: SeriesAt<'_>) -> $reference<'_> {
-                $reference { slot: route.scalar() + offset, handle: family }
+                $reference { slot: route.scalar() + offset, handle: Some(family) }
             }
             fn handle(raw: RawHandle) -> Self {
                 $handle::from_raw(raw)
@@ -91,7 +94,7 @@ impl Metric for Histogram {
     const KIND: Kind = Kind::Histogram;
     #[inline(always)]
     fn at(series: SeriesAt<'_>) -> HistogramRef<'_> {
-        HistogramRef::new(series.route, series.offset)
+        HistogramRef::new(series.family, series.route, series.offset)
     }
     fn handle(raw: RawHandle) -> Self {
         Histogram::from_raw(raw)

@@ -6,8 +6,9 @@ use super::Metric;
 use super::enums::LabelEnum;
 use super::label_set::LabelSet;
 use super::lookup::Lookup;
+use super::search::Key;
+use super::table::SeriesTable;
 use crate::options::{DeclaredName, Encoding};
-use crate::registry::dynamic::DynamicFamily;
 use crate::registry::dynamic::key::Packed;
 
 mod sealed {
@@ -91,13 +92,13 @@ pub trait TypedLabels: sealed::Labels + 'static {
     #[doc(hidden)]
     fn lookup<'a, M: Metric>(target: Target<'a>, values: Self::Values<'a>) -> Self::Lookup<'a, M>;
     #[doc(hidden)]
-    fn with_packed<T>(values: Self::Values<'_>, f: impl FnOnce(&[Packed<'_>]) -> T) -> T;
+    fn key<'a>(values: Self::Values<'a>) -> impl Key;
 }
 
 /// The family in which a lookup searches, or `None` if the update is discarded. Other crates cannot
 /// construct this type.
 #[derive(Debug)]
-pub struct Target<'a>(pub(super) Option<&'a DynamicFamily>);
+pub struct Target<'a>(pub(super) Option<&'a SeriesTable>);
 
 /// Implements [`TypedLabels`] for the type `$labels`, which has `$len` labels.
 ///
@@ -116,8 +117,8 @@ macro_rules! typed_labels {
             fn lookup<'a, M: Metric>(target: Target<'a>, $pattern: Self::Values<'a>) -> Self::Lookup<'a, M> {
                 Lookup::new(target.0, LabelSet::from_packed([$($type::pack($value)),+]))
             }
-            fn with_packed<T>($pattern: Self::Values<'_>, f: impl FnOnce(&[Packed<'_>]) -> T) -> T {
-                f(&[$($type::pack($value)),+])
+            fn key<'a>($pattern: Self::Values<'a>) -> impl Key {
+                LabelSet::from_packed([$($type::pack($value)),+])
             }
         }
     };

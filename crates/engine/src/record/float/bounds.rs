@@ -1,11 +1,5 @@
 //! Finds the bucket of a value in a float histogram.
 
-use crate::{Definition, Kind};
-use std::sync::Mutex;
-use tachometer_kernel::sync::reentrancy::lock;
-use tachometer_model::definition::DefinitionExt as _;
-use tachometer_support::sorted_map::SortedMap;
-
 /// The largest allowed difference between the keys of the highest and the lowest positive bound.
 /// This limits the size of the lookup table in [`Bounds`].
 const MAX_KEY_SPAN: i64 = 256;
@@ -81,18 +75,6 @@ impl Bounds {
         let entries =
             starts.map(|start| Entry { start, candidates: [bound(start), bound(start + 1)] });
         Bounds { bounds: bounds.into(), entries: entries.collect(), first_key, shift }
-    }
-
-    /// Returns the bucket lookup for a float metric's bounds. A table is stored for each distinct
-    /// list of bounds, and never freed.
-    pub(crate) fn for_definition(definition: &Definition) -> &'static Bounds {
-        // Keyed by the address and the length of the bounds, which are `'static`.
-        static TABLES: Mutex<SortedMap<(usize, usize), &'static Bounds>> =
-            Mutex::new(SortedMap::new());
-        let bounds =
-            if definition.kind == Kind::FloatHistogram { definition.bounds() } else { &[] };
-        let key = (bounds.as_ptr().addr(), bounds.len());
-        lock(&TABLES).get_or_insert_with(key, || Box::leak(Box::new(Bounds::new(bounds))))
     }
 
     /// Returns the bounds.

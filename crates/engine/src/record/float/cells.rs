@@ -8,12 +8,112 @@
 //! both or in neither. Exemplars are stored with the HDR histogram.
 
 use super::bounds::Bounds;
+use crate::Definition;
 use crate::record::current_trace::TraceIds;
-use crate::registry::allocation::NO_HDR_SLOT;
+use crate::record::target::Change;
+use crate::registry::allocation::{NO_HDR_SLOT, Place};
 use std::iter::once;
 use tachometer_kernel::record::{
-    SparseAccess, TracedValue, Update, try_observe, try_observe_with_hdr,
+    FastAccess, SparseAccess, TracedValue, Update, try_observe, try_observe_with_hdr,
 };
+use tachometer_kernel::sync::fork_lock::ForkLock;
+use tachometer_model::definition::DefinitionExt as _;
+use tachometer_support::sorted_map::SortedMap;
+
+/// What all series of a float histogram have in common.
+#[derive(Debug)]
+pub(crate) struct ExactBuckets {
+    bounds: Bounds,
+    /// See [`BucketCells::scale`].
+    scale: f64,
+}
+
+impl ExactBuckets {
+    /// Returns the buckets of a float histogram. They are stored once for each distinct list of
+    /// bounds and unit, and never freed.
+    pub(crate) fn of(definition: &Definition) -> &'static ExactBuckets {
+        // Keyed by the address and the length of the bounds, which are `'static`, and by the scale.
+        static ALL: ForkLock<SortedMap<(usize, usize, u64), &'static ExactBuckets>> =
+            ForkLock::new(SortedMap::new());
+        let (bounds, scale) = (definition.bounds(), definition.unit.divisor());
+        ALL.lock().get_or_insert_with((bounds.as_ptr().addr(), bounds.len(), scale), || {
+            Box::leak(Box::new(ExactBuckets { bounds: Bounds::new(bounds), scale: scale as f64 }))
+        })
+    }
+
+    /// Returns the writes that record `value` `n` times at `place`, and keep it as an exemplar.
+    #[inline]
+    pub(crate) fn traced_updates(
+        &self,
+        place: Place,
+        value: f64,
+        n: u64,
+        ids: TraceIds,
+    ) -> impl Iterator<Item = Update> {
+        self.cells(place).traced_updates(&self.bounds, value, n, ids)
+    }
+
+    /// Returns the upper bounds, without `+Inf`.
+    #[inline]
+    pub(crate) fn bounds(&self) -> &[f64] {
+        self.bounds.as_slice()
+    }
+
+    #[inline(always)]
+    fn cells(&self, Place { slot, hdr_slot }: Place) -> BucketCells {
+        BucketCells { slot, hdr_slot, scale: self.scale }
+    }
+}
+
+/// Records `value` `n` times in a float histogram.
+pub(crate) struct Observation {
+    pub(crate) buckets: &'static ExactBuckets,
+    pub(crate) value: f64,
+    pub(crate) n: u64,
+}
+
+impl Change for Observation {
+    #[inline]
+    fn write(&self, place: Place, write: &dyn Fn(Update)) {
+        // An infinite value times zero would make the sum NaN.
+        if self.n > 0 {
+            let Observation { buckets, value, n } = *self;
+            buckets.cells(place).updates(&buckets.bounds, value, n).for_each(write);
+        }
+    }
+
+    #[inline(always)]
+    fn try_apply_in(&self, access: &FastAccess, place: Place) -> bool {
+        let Observation { buckets, value, n } = *self;
+        let hdr = buckets.cells(place).to_hdr_value(value).map(|value| (place.hdr_slot, value));
+        // See `BucketCells::try_observe` for the offset.
+        let offset = (buckets.bounds.bucket(value) + 1) as u16;
+        n > 0 && access.try_observe(place.slot, offset, value, n, hdr)
+    }
+
+    #[inline(always)]
+    fn try_apply(&self, place: Place) -> bool {
+        if self.n == 1 {
+            return self.buckets.cells(place).try_observe(&self.buckets.bounds, self.value);
+        }
+        FastAccess::try_enter().is_some_and(|access| self.try_apply_in(&access, place))
+    }
+}
+
+/// Records `value` in a float histogram, and keeps it as an exemplar.
+pub(crate) struct TracedObservation {
+    pub(crate) buckets: &'static ExactBuckets,
+    pub(crate) value: f64,
+    pub(crate) ids: TraceIds,
+}
+
+impl Change for TracedObservation {
+    #[inline]
+    fn write(&self, place: Place, write: &dyn Fn(Update)) {
+        let TracedObservation { buckets, value, ids } = *self;
+        buckets.traced_updates(place, value, 1, ids).for_each(write);
+    }
+}
 
 /// Where a float histogram records.
 #[derive(Clone, Copy, Debug)]

@@ -1,56 +1,43 @@
 //! Families of float metrics.
 
-use super::bounds::Bounds;
 use super::handles::{FloatCounter, FloatHistogram};
-use super::route::Route;
-use crate::Kind;
+use super::series::{FloatHandle, FloatSeries};
+use crate::record::family::element::Element;
+use crate::record::family::table::SeriesTable;
 use crate::record::label_values::with_packed;
-use crate::registry::SlotGuard;
-use crate::registry::dynamic::DynamicFamily;
 use std::fmt;
 use std::marker::PhantomData;
-use std::panic::{RefUnwindSafe, UnwindSafe};
-use std::sync::Arc;
 
 /// A metric type that a [`FloatFamily`] can contain: [`FloatCounter`] or [`FloatHistogram`].
 ///
 /// This trait is sealed and cannot be implemented for other types.
-pub trait FloatMetric: Sealed {}
-impl FloatMetric for FloatCounter {}
-impl FloatMetric for FloatHistogram {}
-
-/// The private part of [`FloatMetric`].
-pub trait Sealed: Clone + Send + Sync + 'static {
-    const SERIES_KIND: Kind;
-    /// Other crates cannot call this, because they cannot construct the argument.
-    fn from_series(series: Series) -> Self;
+#[allow(private_interfaces, reason = "other crates cannot construct the argument")]
+pub trait FloatMetric: Element + Clone + Send + Sync + 'static {
+    #[doc(hidden)]
+    fn from_handle(handle: FloatHandle) -> Self;
 }
 
-/// The storage of one series of a family, and the family's bucket bounds, which are empty for
-/// counters.
-#[derive(Debug)]
-pub struct Series(SlotGuard, &'static Bounds);
-
-impl Sealed for FloatCounter {
-    const SERIES_KIND: Kind = Kind::FloatCounter;
-
+#[allow(private_interfaces)]
+impl FloatMetric for FloatCounter {
     #[inline]
-    fn from_series(Series(guard, _): Series) -> Self {
-        FloatCounter::with_route(Route::unused(), guard)
+    fn from_handle(handle: FloatHandle) -> Self {
+        FloatCounter(handle)
     }
 }
 
-impl Sealed for FloatHistogram {
-    const SERIES_KIND: Kind = Kind::FloatHistogram;
-
+#[allow(private_interfaces)]
+impl FloatMetric for FloatHistogram {
     #[inline]
-    fn from_series(Series(guard, bounds): Series) -> Self {
-        FloatHistogram::with_route(Route::unused(), guard, bounds)
+    fn from_handle(handle: FloatHandle) -> Self {
+        FloatHistogram(handle)
     }
 }
 
 /// A family of float counters or histograms, indexed by label values. The number of labels is not
 /// part of the type.
+///
+/// Unless that number is known only at run time, prefer a [`FamilyOf`](crate::FamilyOf), whose
+/// lookups are faster because they create no handle.
 ///
 /// Like a [`Family`](crate::Family), it has a [limit](crate::MetricBuilder::limit), beyond which
 /// new label values share a series labelled `overflow="true"`. A lookup with a value that is too
@@ -66,29 +53,20 @@ impl Sealed for FloatHistogram {
 /// ```
 #[derive(Clone)]
 pub struct FloatFamily<M: FloatMetric> {
-    family: Arc<DynamicFamily>,
-    bounds: &'static Bounds,
+    table: SeriesTable,
     metric: PhantomData<fn() -> M>,
 }
 
-// No application code runs while the family changes, so a panic cannot corrupt it.
-impl<M: FloatMetric> UnwindSafe for FloatFamily<M> {}
-impl<M: FloatMetric> RefUnwindSafe for FloatFamily<M> {}
-
 impl<M: FloatMetric> fmt::Debug for FloatFamily<M> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("FloatFamily").field(&self.family.name()).finish()
+        f.debug_tuple("FloatFamily").field(&self.table.family.name()).finish()
     }
 }
 
 impl<M: FloatMetric> FloatFamily<M> {
     /// Wraps a registered family, whose metric kind must be that of `M`.
-    pub(super) fn new(family: Arc<DynamicFamily>) -> Self {
-        FloatFamily {
-            bounds: Bounds::for_definition(family.definition()),
-            family,
-            metric: PhantomData,
-        }
+    pub(super) fn new(table: SeriesTable) -> Self {
+        FloatFamily { table, metric: PhantomData }
     }
 
     /// Returns a handle to the series with the label values `values`, and creates it if necessary.
@@ -97,8 +75,8 @@ impl<M: FloatMetric> FloatFamily<M> {
     /// not expire while a handle exists.
     #[inline]
     pub fn at(&self, values: &[impl AsRef<str>]) -> M {
-        let guard = with_packed(values, |values| self.family.acquire(values, None));
-        M::from_series(Series(guard, self.bounds))
+        let guard = with_packed(values, |values| self.table.family.acquire(values, None));
+        M::from_handle(FloatHandle::bound(FloatSeries::looked_up(guard, self.table.buckets)))
     }
 
     /// Removes a series, and returns whether it existed; see
@@ -112,7 +90,7 @@ impl<M: FloatMetric> FloatFamily<M> {
     /// If label values come and go, prefer [`expire_after`](crate::MetricBuilder::expire_after),
     /// which removes idle series automatically.
     pub fn remove(&self, values: &[impl AsRef<str>]) -> bool {
-        with_packed(values, |values| self.family.remove(values))
+        with_packed(values, |values| self.table.family.remove(values))
     }
 
     /// Removes all series whose label `label` has the value `value`; see
@@ -121,7 +99,7 @@ impl<M: FloatMetric> FloatFamily<M> {
     /// If label values come and go, prefer [`expire_after`](crate::MetricBuilder::expire_after),
     /// which removes idle series automatically.
     pub fn forget(&self, label: &str, value: &str) {
-        self.family.forget(label, value);
+        self.table.family.forget(label, value);
     }
 
     /// [Removes](FloatFamily::remove) every series except the overflow series. The family stays
@@ -130,12 +108,12 @@ impl<M: FloatMetric> FloatFamily<M> {
     /// Prefer [`expire_after`](crate::MetricBuilder::expire_after) to remove idle series, or
     /// [unregister the scope](crate::Registry::unregister) of a component that goes away.
     pub fn clear(&self) {
-        self.family.clear();
+        self.table.family.clear();
     }
 
     /// Unregisters the family and all of its series, as described for
     /// [`Registry::unregister`](crate::Registry::unregister).
     pub fn unregister(&self) {
-        self.family.unregister();
+        self.table.family.unregister();
     }
 }

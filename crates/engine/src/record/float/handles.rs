@@ -1,16 +1,47 @@
 //! The handles of float metrics.
 
-use super::bounds::Bounds;
-use super::cells::{BucketCells, accumulate};
-use super::route::Route;
+use super::series::{Declaration, FloatHandle, FloatSeries};
 use crate::logging::warn_once;
-use crate::record::read::{current_total, with_cut};
+use crate::record::methods::prelude::*;
+use crate::record::timer::{Stopwatch, TimerTarget};
 use crate::registry::SlotGuard;
-use crate::{Kind, Stamp};
+use crate::{Error, Kind};
 use std::sync::atomic::AtomicBool;
-use std::time::Duration;
-use tachometer_kernel::cut::{self, Buffers};
-use tachometer_kernel::record::{Update, try_add_float};
+
+/// Defines what each handle that wraps a [`FloatHandle`] has beside the methods of its kind.
+macro_rules! float_handle {
+    () => {
+        /// Registers a `static` handle immediately, so that its series is exported before its
+        /// first use.
+        ///
+        /// # Errors
+        /// Returns an error if the name or the bounds are invalid, or the name is already
+        /// registered with a different definition.
+        #[inline]
+        pub fn register(&self) -> Result<(), Error> {
+            self.0.register()
+        }
+
+        #[inline(always)]
+        pub(crate) fn target(&self) -> &FloatSeries {
+            self.0.series()
+        }
+    };
+    (histogram) => {
+        /// Creates a handle for use in a `static`, with the given inclusive upper bounds; see
+        /// [`Counter::new`](crate::Counter::new).
+        pub const fn new(name: &'static str, help: &'static str, bounds: &'static [f64]) -> Self {
+            Self(FloatHandle::declared(Declaration { name, help, bounds: Some(bounds) }))
+        }
+
+        float_handle!();
+
+        #[inline(always)]
+        fn shared_target(&self) -> &FloatSeries {
+            self.target()
+        }
+    };
+}
 
 /// A total that only increases and can have a fraction, such as an amount of money or of CPU time.
 ///
@@ -26,52 +57,16 @@ use tachometer_kernel::record::{Update, try_add_float};
 /// # Ok::<(), tachometer::Error>(())
 /// ```
 #[derive(Clone, Debug)]
-pub struct FloatCounter {
-    route: Route,
-    /// Keeps the series' storage allocated.
-    guard: SlotGuard,
-}
+pub struct FloatCounter(pub(crate) FloatHandle);
 
 impl FloatCounter {
-    #[inline]
-    pub(crate) fn new(guard: SlotGuard) -> Self {
-        FloatCounter::with_route(Route::to(&guard), guard)
+    /// Creates a handle for use in a `static`; see [`Counter::new`](crate::Counter::new).
+    pub const fn new(name: &'static str, help: &'static str) -> Self {
+        FloatCounter(FloatHandle::declared(Declaration { name, help, bounds: None }))
     }
 
-    #[inline]
-    pub(super) fn with_route(route: Route, guard: SlotGuard) -> Self {
-        FloatCounter { route, guard }
-    }
-
-    /// Adds `value`. A value that is negative, infinite or NaN is ignored. The first such value
-    /// in the process logs a warning.
-    #[inline]
-    pub fn add(&self, value: f64) {
-        if !(0.0..f64::INFINITY).contains(&value) {
-            return warn_invalid(value);
-        }
-        if !try_add_float(self.route.slot(), value) {
-            self.add_slowly(value);
-        }
-    }
-
-    #[cold]
-    #[inline(never)]
-    fn add_slowly(&self, value: f64) {
-        self.route
-            .apply(&self.guard, |guard| [Update::AddFloat { slot: guard.slot() as u32, value }]);
-    }
-
-    /// Returns the current total; see [`Counter::value`](crate::Counter::value).
-    pub fn value(&self) -> f64 {
-        f64::from_bits(current_total(self.guard.slot() as u32))
-    }
-
-    /// Unregisters the series, as described for
-    /// [`Registry::unregister`](crate::Registry::unregister).
-    pub fn unregister(&self) {
-        self.guard.unregister();
-    }
+    float_handle!();
+    float_counter_methods!([&]);
 }
 
 #[cold]
@@ -106,144 +101,60 @@ pub(crate) fn warn_invalid(value: f64) {
 /// # Ok::<(), tachometer::Error>(())
 /// ```
 #[derive(Clone, Debug)]
-pub struct FloatHistogram {
-    route: Route,
-    /// See [`BucketCells`] for these two.
-    hdr_slot: u32,
-    scale: f64,
-    bounds: &'static Bounds,
-    /// Keeps the series' storage allocated.
-    guard: SlotGuard,
-}
+pub struct FloatHistogram(pub(crate) FloatHandle);
 
 impl FloatHistogram {
-    #[inline]
-    pub(crate) fn new(guard: SlotGuard, bounds: &'static Bounds) -> Self {
-        FloatHistogram::with_route(Route::to(&guard), guard, bounds)
-    }
+    float_handle!(histogram);
+    float_histogram_methods!([&] &Self, Stopwatch<&Self>, SampledTimer<'_, &Self>, use<>);
+}
 
-    #[inline]
-    pub(super) fn with_route(route: Route, guard: SlotGuard, bounds: &'static Bounds) -> Self {
-        let scale = guard.definition().unit.divisor() as f64;
-        FloatHistogram { route, hdr_slot: guard.hdr_slot(), scale, bounds, guard }
-    }
-
-    /// Records `value`. A NaN is counted in the `+Inf` bucket, and makes the sum NaN.
-    #[inline]
-    pub fn record(&self, value: f64) {
-        let cells =
-            BucketCells { slot: self.route.slot(), hdr_slot: self.hdr_slot, scale: self.scale };
-        if !cells.try_observe(self.bounds, value) {
-            self.record_n(value, 1);
-        }
-    }
-
-    /// Records `value` `n` times.
-    #[inline(never)]
-    pub fn record_n(&self, value: f64, n: u64) {
-        if n > 0 {
-            self.route.apply(&self.guard, |guard| self.cells(guard).updates(self.bounds, value, n));
-        }
-    }
-
-    /// Records `value` and attaches its trace and span IDs as an [exemplar](crate::Exemplar); see
-    /// [`Histogram::record_with_exemplar`](crate::Histogram::record_with_exemplar).
-    ///
-    /// The exemplar is stored with the HDR buckets, and its value is rounded to their unit, within
-    /// its exported bucket. A value that they [cannot hold](crate::HistogramSnapshot), such as a
-    /// negative one, is recorded without an exemplar.
-    ///
-    /// ```
-    /// # let registry = tachometer::Registry::new();
-    /// let wait = registry.metric("wait_seconds", "Time in the queue.").float_histogram(&[0.1, 1.0])?;
-    /// wait.record_with_exemplar(0.25, *b"a trace, 16 byte", *b"8 a span");
-    /// # Ok::<(), tachometer::Error>(())
-    /// ```
-    pub fn record_with_exemplar(&self, value: f64, trace_id: [u8; 16], span_id: [u8; 8]) {
-        self.route.apply(&self.guard, |guard| {
-            self.cells(guard).traced_updates(self.bounds, value, 1, (trace_id, span_id))
-        });
+impl TimerTarget for &FloatHistogram {
+    #[inline(always)]
+    fn recorder(&self) -> impl Record {
+        self.target()
     }
 
     #[inline(always)]
-    fn cells(&self, guard: &SlotGuard) -> BucketCells {
-        BucketCells { slot: guard.slot() as u32, hdr_slot: guard.hdr_slot(), scale: self.scale }
+    fn reserve(&mut self) {
+        self.target().settle();
     }
 
-    /// Records a duration in seconds.
-    #[inline]
-    pub fn record_duration(&self, duration: Duration) {
-        self.record(duration.as_secs_f64());
-    }
-
-    /// Runs `f` and records its duration in seconds, even if it panics.
-    #[inline]
-    pub fn time<T>(&self, f: impl FnOnce() -> T) -> T {
-        // Like other timers, this one does not bring back a series that is removed while it runs.
-        self.route.settle(&self.guard);
-        let _timer = Timer { histogram: self, start: Stamp::now() };
-        f()
-    }
-
-    /// Returns the slots of the buckets, including the `+Inf` bucket. They follow the sum's slot.
-    fn bucket_slots(&self) -> std::ops::Range<usize> {
-        let first = self.guard.slot() + 1;
-        first..first + self.bounds.as_slice().len() + 1
-    }
-
-    /// Returns the number of values; see [`Counter::value`](crate::Counter::value) for the cost.
-    pub fn count(&self) -> u64 {
-        cut::latest(self.bucket_slots(), Buffers::All)
-    }
-
-    /// Returns the sum of all values; see [`Counter::value`](crate::Counter::value) for the cost.
-    pub fn sum(&self) -> f64 {
-        f64::from_bits(current_total(self.guard.slot() as u32))
-    }
-
-    /// Returns each bound with its cumulative count. The last bound is infinity.
-    ///
-    /// See [`Histogram::sum`](crate::Histogram::sum) for the cost.
-    pub fn buckets(&self) -> Vec<(f64, u64)> {
-        let mut counts: Vec<u64> =
-            with_cut(|cutter, _| self.bucket_slots().map(|slot| cutter.scalar(slot)).collect());
-        accumulate(&mut counts);
-        self.bounds.as_slice().iter().copied().chain([f64::INFINITY]).zip(counts).collect()
-    }
-
-    /// Unregisters the series, as described for
-    /// [`Registry::unregister`](crate::Registry::unregister).
-    pub fn unregister(&self) {
-        self.guard.unregister();
+    #[inline(always)]
+    fn sampling_slot(&self) -> u32 {
+        self.target().sampling_slot()
     }
 }
 
-/// Records the time since `start` when it is dropped.
-struct Timer<'a> {
-    histogram: &'a FloatHistogram,
-    start: Stamp,
-}
+/// A [`FloatHistogram`] that takes any primitive integer, without a cast.
+///
+/// The count at each bound is exact. A [`Histogram`](crate::Histogram) records faster and needs no
+/// bounds, but can count a value that is just above a bound as below it.
+///
+/// ```
+/// use tachometer::IntHistogram;
+/// static ENTRIES: IntHistogram =
+///     IntHistogram::new("batch_entries", "Entries per batch.", &[1.0, 10.0, 100.0]);
+/// ENTRIES.record(["a", "b"].len());
+/// assert_eq!(ENTRIES.buckets()[..2], [(1.0, 0), (10.0, 1)]);
+/// ```
+#[derive(Clone, Debug)]
+pub struct IntHistogram(pub(crate) FloatHandle);
 
-impl Drop for Timer<'_> {
-    #[inline]
-    fn drop(&mut self) {
-        self.histogram.record_duration(Duration::from_nanos(self.start.elapsed_ns()));
-    }
+impl IntHistogram {
+    float_handle!(histogram);
+    int_histogram_methods!([&]);
 }
 
 impl SlotGuard {
     /// Converts this slot to a handle, or returns `None` if it is not a float counter.
     pub fn into_float_counter(self) -> Option<FloatCounter> {
-        (self.definition().kind == Kind::FloatCounter).then(|| FloatCounter::new(self))
+        let is_counter = self.definition().kind == Kind::FloatCounter;
+        is_counter.then(|| FloatCounter(FloatHandle::bound(FloatSeries::of(self))))
     }
 
     /// Converts this slot to a handle, or returns `None` if it is not a float histogram.
     pub fn into_float_histogram(self) -> Option<FloatHistogram> {
-        let definition = self.definition();
-        if definition.kind != Kind::FloatHistogram {
-            return None;
-        }
-        let bounds = Bounds::for_definition(definition);
-        Some(FloatHistogram::new(self, bounds))
+        let is_histogram = self.definition().kind == Kind::FloatHistogram;
+        is_histogram.then(|| FloatHistogram(FloatHandle::bound(FloatSeries::of(self))))
     }
 }

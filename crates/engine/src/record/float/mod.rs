@@ -10,3 +10,4 @@ pub(crate) mod family;
 pub(crate) mod handles;
 mod register;
 mod route;
+pub(crate) mod series;

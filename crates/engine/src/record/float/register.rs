@@ -1,11 +1,12 @@
 //! Registers float metrics, alone and as fields of a bundle.
 
-use super::bounds::Bounds;
 use super::family::{FloatFamily, FloatMetric};
-use super::handles::{FloatCounter, FloatHistogram};
+use super::handles::{FloatCounter, FloatHistogram, IntHistogram};
+use super::series::{FloatHandle, FloatSeries};
 use crate::declaration::Label;
 use crate::limits::MAX_BUCKETS;
 use crate::record::builder::register_slot;
+use crate::record::family::table::SeriesTable;
 use crate::time::clock;
 use crate::{Buckets, BundleField, Error, Kind, MetricBuilder, Unit};
 use tachometer_model::definition::{DefinitionExt as _, check_float_bounds};
@@ -17,7 +18,8 @@ impl MetricBuilder<'_> {
     /// Returns the errors of [`MetricBuilder::counter`]. Float metrics take values in the exported
     /// unit, so it is also an error to set a scaled unit such as [`Unit::Nanoseconds`].
     pub fn float_counter(self) -> Result<FloatCounter, Error> {
-        register_slot(self.check_float_settings(&[])?, Kind::FloatCounter).map(FloatCounter::new)
+        let guard = register_slot(self.check_float_settings(&[])?, Kind::FloatCounter)?;
+        Ok(FloatCounter(FloatHandle::bound(FloatSeries::of(guard))))
     }
 
     /// Registers a histogram of `f64` values with the given inclusive upper bounds. `+Inf` is
@@ -28,8 +30,16 @@ impl MetricBuilder<'_> {
     /// finite and ascending.
     pub fn float_histogram(self, bounds: &[f64]) -> Result<FloatHistogram, Error> {
         let guard = register_slot(self.with_bounds(bounds)?, Kind::FloatHistogram)?;
-        let bounds = Bounds::for_definition(guard.definition());
-        Ok(FloatHistogram::new(guard, bounds))
+        Ok(FloatHistogram(FloatHandle::bound(FloatSeries::of(guard))))
+    }
+
+    /// Like [`MetricBuilder::float_histogram`], for a histogram that takes integers.
+    ///
+    /// # Errors
+    /// See [`MetricBuilder::float_histogram`].
+    #[inline]
+    pub fn int_histogram(self, bounds: &[f64]) -> Result<IntHistogram, Error> {
+        Ok(IntHistogram(self.float_histogram(bounds)?.0))
     }
 
     /// Registers a family of float counters with the label names `keys`.
@@ -54,7 +64,8 @@ impl MetricBuilder<'_> {
 
     fn float_family<M: FloatMetric>(mut self, keys: &[&str]) -> Result<FloatFamily<M>, Error> {
         self.keys = keys.iter().map(|&key| key.to_owned()).collect();
-        self.register_dynamic(M::SERIES_KIND, keys.len()).map(FloatFamily::new)
+        let family = self.register_dynamic(M::SERIES_KIND, keys.len())?;
+        Ok(FloatFamily::new(SeriesTable::new(family)))
     }
 
     /// Registers a float histogram that is a field of a bundle, with the bounds from its `buckets`
@@ -62,6 +73,12 @@ impl MetricBuilder<'_> {
     pub(crate) fn declared_float_histogram(mut self) -> Result<FloatHistogram, Error> {
         let bounds = self.take_bounds();
         self.float_histogram(bounds)
+    }
+
+    /// Like [`MetricBuilder::declared_float_histogram`], for a histogram that takes integers.
+    #[inline]
+    pub(crate) fn declared_int_histogram(self) -> Result<IntHistogram, Error> {
+        Ok(IntHistogram(self.declared_float_histogram()?.0))
     }
 
     /// Checks the settings of a float histogram, and sets its bounds.

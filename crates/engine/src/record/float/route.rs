@@ -5,10 +5,11 @@
 //! that cut waits for the update, or the update sees the end and looks the series up again. The
 //! loom model is `first_update_through_a_handle` in `loom-tests/tests/models/expiry.rs`.
 
+use crate::record::target::Change;
 use crate::registry::SlotGuard;
 use std::sync::atomic::{AtomicU32, Ordering};
 use tachometer_kernel::limits::MAX_SCALARS;
-use tachometer_kernel::record::{Access, FastAccess, Update};
+use tachometer_kernel::record::{Access, FastAccess};
 
 /// The route of a handle before its first update. It exceeds every slot, so the bounds check of
 /// each fast path rejects it.
@@ -27,7 +28,7 @@ impl Clone for Route {
 impl Route {
     /// The route of a handle that a family has just looked up.
     #[inline]
-    pub(super) fn unused() -> Route {
+    pub(super) const fn unused() -> Route {
         Route(AtomicU32::new(UNUSED))
     }
 
@@ -49,20 +50,19 @@ impl Route {
         }
     }
 
-    /// Applies the `updates` for a series as one, after the fast path has refused them.
+    /// Applies `change`, after the fast path has refused it.
     #[inline]
-    pub(super) fn apply<I: IntoIterator<Item = Update>>(
-        &self,
-        guard: &SlotGuard,
-        updates: impl Fn(&SlotGuard) -> I,
-    ) {
+    pub(super) fn apply(&self, guard: &SlotGuard, change: &impl Change) {
         let mut must_check = self.slot() == UNUSED;
         if must_check
             && let Some(access) = FastAccess::try_enter()
             && !guard.is_unregistered()
         {
             self.settle(guard);
-            return updates(guard).into_iter().for_each(|update| access.apply(update));
+            if !change.try_apply_in(&access, guard.place()) {
+                change.write(guard.place(), &|update| access.apply(update));
+            }
+            return;
         }
         let mut successor = None;
         loop {
@@ -73,7 +73,7 @@ impl Route {
                 if successor.is_none() {
                     self.settle(guard);
                 }
-                return updates(target).into_iter().for_each(|update| access.apply(update));
+                return change.apply_in(&access, target.place());
             }
             drop(access);
             successor = target.look_up_again();

@@ -6,13 +6,25 @@
 //! section, which the next snapshot waits for. That snapshot's sweep sees the mark, and later
 //! sweeps see the handle. Even if the handle is dropped before any sweep sees it, a snapshot
 //! includes the handle's updates before the series can expire.
+//!
+//! # References
+//!
+//! A timer or a guard must not write the count of handles, which all threads share. Its lookup
+//! takes a [`SlotRef`](tachometer_kernel::refs::SlotRef) inside the update instead, which sweeps
+//! treat as a handle. That reference must be taken before the slot is retired, but the application
+//! can remove the member at any time. So a member that *lends* its slots keeps them allocated after
+//! its removal, until every update that may have found it has ended. Only the first reference takes
+//! the family's lock, to make the member lend them. The loom model is
+//! `reference_through_a_lookup`.
 
 use super::insert::{Format, Purpose};
 use super::key::Packed;
-use super::{DynamicFamily, Member, hash_of};
+use super::{DynamicFamily, Member, MemberState, hash_of};
 use crate::registry::SlotGuard;
+use crate::registry::allocation::Place;
 use std::sync::atomic::Ordering;
 use tachometer_kernel::record::{Access, FastAccess, InUpdate};
+use tachometer_kernel::refs::drop_after_lookups;
 use tachometer_kernel::sync::reentrancy::Busy;
 
 impl DynamicFamily {
@@ -23,7 +35,7 @@ impl DynamicFamily {
         let hash = hash_of(values);
         let guard =
             FastAccess::try_enter().and_then(|access| self.acquire_existing(&access, hash, values));
-        guard.unwrap_or_else(|| self.acquire_slowly(hash, values, format))
+        guard.unwrap_or_else(|| self.acquire_slowly(hash, values, format, Purpose::Handle))
     }
 
     /// Returns the series of `values` for a handle, if it exists. Returns `None` for a gauge or a
@@ -62,62 +74,99 @@ impl DynamicFamily {
         self.get(access, hash, values).filter(|member| member.lease.claim().is_some())
     }
 
+    /// Like [`Self::acquire`], for any `purpose`.
     #[cold]
     #[inline(never)]
-    fn acquire_slowly(&self, hash: u64, values: &[Packed<'_>], format: Format<'_>) -> SlotGuard {
+    pub(crate) fn acquire_slowly(
+        &self,
+        hash: u64,
+        values: &[Packed<'_>],
+        format: Format<'_>,
+        purpose: Purpose,
+    ) -> SlotGuard {
         if values.len() != self.config.label_names.len()
             && let Some(_busy) = Busy::begin()
         {
             self.log_label_count(values);
         }
         let access = Access::enter();
-        if let Some(guard) = self.acquire_existing(&access, hash, values) {
-            return guard;
-        }
-        if self.slot_for_update(&access, hash, values) == Some(self.overflow.slot() as u32) {
+        let must_lend = purpose == Purpose::Reference
+            && self.get(&access, hash, values).is_some_and(|member| !member.lends_slots());
+        let existing = self.acquire_existing(&access, hash, values);
+        if existing.is_none()
+            && let Some(place) = self.place_for_update(&access, hash, values)
+            && place.slot as usize == self.overflow.slot()
+        {
             return self.overflow.clone();
         }
         drop(access);
+        if !must_lend && let Some(guard) = existing {
+            return guard;
+        }
 
         // Use the overflow series if this thread is already inside the engine, for example because
         // a global allocator records metrics. Adding a member would then deadlock.
-        let Some(_busy) = Busy::begin() else { return self.overflow_with_pending_export().clone() };
-        let guard = self.get_or_overflow(values, format, Purpose::Handle);
+        let Some(_busy) = Busy::begin() else {
+            return existing.unwrap_or_else(|| self.overflow_with_pending_export().clone());
+        };
+        let guard = self.get_or_overflow(values, format, purpose);
         self.export_pending_overflow();
         // `guard` is `None` if the family has ended. Its overflow series is then no longer
         // exported, so the handle's updates are discarded.
         guard.unwrap_or_else(|| self.overflow.clone())
     }
 
-    /// Creates the series of `values` for an update that follows later, such as that of a timer.
-    #[inline]
-    pub(crate) fn reserve(&self, hash: u64, values: &[Packed<'_>]) -> SeriesReservation {
-        let removals = self.removals.count();
-        let exists = FastAccess::try_enter()
-            .is_some_and(|access| self.claim_existing(&access, hash, values).is_some())
-            || self.reserve_slowly(hash, values);
-        SeriesReservation(exists.then_some(removals))
-    }
-
-    /// Finds or creates the series of `values`. Returns `false` if it could not be created.
-    #[cold]
-    #[inline(never)]
-    fn reserve_slowly(&self, hash: u64, values: &[Packed<'_>]) -> bool {
-        if self.claim_existing(&Access::enter(), hash, values).is_some() {
-            return true;
+    /// Finds or creates the series of `values`, for an update that follows later, such as that of a
+    /// timer. Returns `None` if it could not be created.
+    pub(crate) fn reserve(
+        &self,
+        hash: u64,
+        values: &[Packed<'_>],
+        format: Format<'_>,
+    ) -> Option<Place> {
+        if let Some(member) = self.get(&Access::enter(), hash, values)
+            && let Some(slot) = member.lease.claim()
+        {
+            return Some(member.place(slot));
         }
         // Relaxed: if a stale `is_full` wrongly reports the family as full, the later update
         // creates the series.
-        let has_capacity = !self.is_full.load(Ordering::Relaxed) && self.are_valid(values);
-        has_capacity
-            && Busy::begin()
-                .is_some_and(|_busy| self.get_or_insert(values, &[], Purpose::Update).is_some())
+        if self.is_full.load(Ordering::Relaxed) {
+            return None;
+        }
+        let _busy = Busy::begin()?;
+        self.get_or_create(values, format, Purpose::Update).map(|guard| guard.place())
     }
 
     /// Whether the update that made the reservation may create the series with `hash`. Returns
     /// `false` if the application may have removed that series since the reservation.
     pub(crate) fn may_create(&self, reservation: SeriesReservation, hash: u64) -> bool {
         reservation.0.is_none_or(|removal_count| !self.removals.may_include(hash, removal_count))
+    }
+}
+
+impl Member {
+    /// Relaxed: if this is set, so it is for whoever removes the member later, under the lock.
+    #[inline(always)]
+    pub(super) fn lends_slots(&self) -> bool {
+        self.lends_slots.load(Ordering::Relaxed)
+    }
+
+    /// Returns the place of the series, to which the caller may take references before its update
+    /// ends. Returns `None` if the series has expired, or does not lend its slots yet.
+    #[inline(always)]
+    pub(crate) fn place_for_reference(&self) -> Option<Place> {
+        let slot = self.lease.claim().filter(|_| self.lends_slots())?;
+        self.touch();
+        Some(self.place(slot))
+    }
+}
+
+impl Drop for MemberState {
+    fn drop(&mut self) {
+        if self.member.lends_slots() {
+            drop_after_lookups(Box::new(self.guard.clone()));
+        }
     }
 }
 
@@ -130,6 +179,12 @@ pub(crate) struct SeriesReservation(Option<u32>);
 impl SeriesReservation {
     /// For an update that has not reserved its series.
     pub(crate) const NONE: SeriesReservation = SeriesReservation(None);
+
+    /// `removals` is the family's count from before the series was looked up.
+    #[inline(always)]
+    pub(crate) fn new(removals: u32, exists: bool) -> SeriesReservation {
+        SeriesReservation(exists.then_some(removals))
+    }
 
     /// Whether the reservation found or created the series.
     pub(crate) fn is_reserved(self) -> bool {

@@ -133,9 +133,11 @@ impl DynamicFamily {
             hash: hash_of(values),
             key: key_of(values).into(),
             lease: Lease::new(slot as u32),
+            hdr_slot: entry.member.hdr_slot,
             registration: entry.member.registration.clone(),
             position: Position::default(),
             is_touched: AtomicBool::new(false),
+            lends_slots: AtomicBool::new(false),
         });
         alias.position.set(position);
         self.table.insert(alias.clone());

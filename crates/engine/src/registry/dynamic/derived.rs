@@ -1,62 +1,53 @@
 //! The operations that only a [`FamilyOf`](crate::FamilyOf) needs.
 
-use super::key::{Packed, are_short};
-use super::{DynamicFamily, Member, Purpose};
+use super::key::Packed;
+use super::{DynamicFamily, Format, Purpose};
 use crate::options::Encoding;
+use crate::registry::series::Series;
 use crate::registry::series_labels::SeriesLabels;
-use tachometer_kernel::record::InUpdate;
+use crate::registry::{SlotGuard, Tables};
+use tachometer_kernel::record::Access;
+use tachometer_kernel::sync::reentrancy::Busy;
 
 impl DynamicFamily {
-    /// Like [`Self::get_array`], for a number of values that is known only after inlining.
-    #[inline(always)]
-    pub(crate) fn get_inlined<'a>(
-        &'a self,
-        access: &'a impl InUpdate,
+    /// Returns the series of `values` if it exists, without marking it as used. Like
+    /// [`Self::remove_formatted`], it also finds a series by its texts.
+    #[inline]
+    pub(crate) fn peek(
+        &self,
         hash: u64,
         values: &[Packed<'_>],
-    ) -> Option<&'a Member> {
-        if !are_short(values.iter().map(|value| value.as_text())) {
-            return self.get(access, hash, values);
+        format: Format<'_>,
+    ) -> Option<SlotGuard> {
+        if let Some(member) = self.get(&Access::enter(), hash, values) {
+            return member.registration.upgrade().map(SlotGuard::new);
         }
-        self.table.get(
-            access,
-            hash,
-            #[inline(always)]
-            |member| {
-                if member.key.len() != values.len() {
-                    return false;
-                }
-                for (value, field) in values.iter().zip(&*member.key) {
-                    if !value.has_field(field) {
-                        return false;
-                    }
-                }
-                true
-            },
-        )
+        let texts = format.filter(|_| self.has_digests())?();
+        // A thread that is inside the engine cannot take the registry's lock.
+        let _busy = Busy::begin()?;
+        self.scope.registry()?.with_tables(|tables| self.series_with(tables, &texts)?.acquire())
+    }
+
+    /// Returns the series whose own labels have the values `texts`.
+    #[inline]
+    fn series_with<'t>(&self, tables: &'t mut Tables, texts: &[String]) -> Option<&'t Series> {
+        let own_labels = tables.interner.intern_pairs(&self.own_labels(texts));
+        let labels = SeriesLabels::new(&self.constant_labels, &own_labels);
+        tables.families.get(self.name())?.live_series(labels)
     }
 
     /// Like [`Self::remove`], but also finds a series that only other values with the same texts
     /// have used. `format` returns those texts.
-    pub(crate) fn remove_formatted(
-        &self,
-        values: &[Packed<'_>],
-        format: &dyn Fn() -> Vec<String>,
-    ) -> bool {
+    #[inline]
+    pub(crate) fn remove_formatted(&self, values: &[Packed<'_>], format: Format<'_>) -> bool {
         if self.remove(values) {
             return true;
         }
-        let Some(registry) = self.scope.registry().filter(|_| self.has_digests()) else {
-            return false;
-        };
+        let Some(format) = format.filter(|_| self.has_digests()) else { return false };
+        let Some(registry) = self.scope.registry() else { return false };
         let texts = format();
         registry.unregister_with(|tables, removed| {
-            let own_labels = tables.interner.intern_pairs(&self.own_labels(&texts));
-            let labels = SeriesLabels::new(&self.constant_labels, &own_labels);
-            let metric = tables.families.get(self.name());
-            let Some(series) = metric.and_then(|metric| metric.live_series(labels)) else {
-                return false;
-            };
+            let Some(series) = self.series_with(tables, &texts) else { return false };
             let mut members = self.lock();
             let Some(position) = members.position_of(series) else { return false };
             let entry = self.take_at(&mut members, position);

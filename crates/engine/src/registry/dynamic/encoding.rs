@@ -17,7 +17,6 @@ impl Encoding {
     }
 
     /// Returns the encoding of a label whose keys are digests of the type `T`.
-    #[cfg(feature = "derive")]
     pub const fn digest<T: 'static>() -> Encoding {
         Encoding::Digest(crate::options::DigestedType(std::any::TypeId::of::<T>))
     }

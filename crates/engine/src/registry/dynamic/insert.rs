@@ -26,6 +26,8 @@ pub(crate) enum Purpose {
     Update,
     /// The member is a gauge that is set to these bits. That happens before a snapshot can list it.
     Set(u64),
+    /// The caller creates a timer or a guard, and later lookups may do so without the lock.
+    Reference,
     /// The caller creates a handle, which keeps the member from expiring.
     Handle,
     /// The caller creates a handle, and the member is removed once all its handles are dropped.
@@ -64,18 +66,8 @@ impl DynamicFamily {
         format: Format<'_>,
         purpose: Purpose,
     ) -> Option<SlotGuard> {
-        if self.are_valid(values) {
-            if let Some(guard) = self.get_or_insert(values, &[], purpose) {
-                return Some(guard);
-            }
-            if let Some(format) = format
-                && self.has_digests()
-                && let texts = format()
-                && texts.iter().all(|text| text.len() <= MAX_LABEL_VALUE_BYTES)
-                && let Some(guard) = self.get_or_insert(values, &texts, purpose)
-            {
-                return Some(guard);
-            }
+        if let Some(guard) = self.get_or_create(values, format, purpose) {
+            return Some(guard);
         }
         if self.has_ended() {
             return None;
@@ -83,6 +75,26 @@ impl DynamicFamily {
         self.export_overflow();
         self.count_overflow(hash_of(values), values);
         Some(self.overflow.clone())
+    }
+
+    /// Like [`Self::get_or_overflow`], but returns `None` instead of the overflow series.
+    pub(super) fn get_or_create(
+        &self,
+        values: &[Packed<'_>],
+        format: Format<'_>,
+        purpose: Purpose,
+    ) -> Option<SlotGuard> {
+        if !self.are_valid(values) {
+            return None;
+        }
+        if let Some(guard) = self.get_or_insert(values, &[], purpose) {
+            return Some(guard);
+        }
+        let texts = format.filter(|_| self.has_digests())?();
+        if texts.iter().any(|text| text.len() > MAX_LABEL_VALUE_BYTES) {
+            return None;
+        }
+        self.get_or_insert(values, &texts, purpose)
     }
 
     /// Logs, once, that a lookup does not have one value for each label.
@@ -137,8 +149,14 @@ impl DynamicFamily {
                 // Restart the idle time here, because updates through the handle will not mark the
                 // member as used.
                 entry.idle.restart_idle_time();
-            } else if self.updates_touch() {
+            } else if self.updates_touch() || purpose == Purpose::Reference {
                 member.touch();
+            }
+            if purpose == Purpose::Reference {
+                // Relaxed: the lock orders this before the removal of the series. That looks only
+                // at its first key, and `member` can be an alias.
+                entry.member.lends_slots.store(true, Ordering::Relaxed);
+                member.lends_slots.store(true, Ordering::Relaxed);
             }
             entry.had_handle |= creates_handle;
             entry.is_owned_by_handles |= is_owned_by_handles;
@@ -205,9 +223,11 @@ impl DynamicFamily {
             hash,
             key: tables.member_keys.get_or_insert(hash, values),
             lease: Lease::new(guard.slot() as u32),
+            hdr_slot: guard.hdr_slot(),
             registration: Arc::downgrade(guard.registration()),
             position: Position::default(),
             is_touched: AtomicBool::new(!creates_handle && self.updates_touch()),
+            lends_slots: AtomicBool::new(purpose == Purpose::Reference),
         });
         member.position.set(members.states.len());
         self.table.insert(member.clone());

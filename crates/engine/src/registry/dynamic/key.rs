@@ -84,14 +84,12 @@ impl<'a> Packed<'a> {
     }
 
     /// Packs 120 bits of a digest.
-    #[cfg(feature = "derive")]
     #[inline(always)]
     pub(crate) const fn digest([head, tail]: [u64; 2]) -> Self {
         Packed { words: [head << 8 | NUMBER as u64, tail], text: "" }
     }
 
     /// Adds 56 bits that identify the type of a number, so that it can be among digests.
-    #[cfg(feature = "derive")]
     #[inline(always)]
     pub(crate) const fn of_type(self, type_bits: u64) -> Self {
         Self::digest([type_bits, self.words[1]])

@@ -177,20 +177,22 @@ impl DynamicFamily {
         }
     }
 
-    /// Registers a `static` family in the global registry. The caller cannot handle an error, so a
-    /// failure is logged and the family's updates are counted as rejected.
+    /// Calls `register` for a `static` family of the global registry. The caller cannot handle an
+    /// error, so a failure is logged and the family's updates are counted as rejected. The other
+    /// arguments describe the family for that case.
     #[cold]
     pub(crate) fn register_static(
         definition: &Definition,
         label_names: &[&str],
         options: Options,
+        register: &dyn Fn() -> Result<Arc<DynamicFamily>, Error>,
     ) -> Arc<DynamicFamily> {
         let registry = Registry::global();
-        let error = match Self::register(registry, Vec::new(), definition, label_names, options) {
+        let error = match register() {
             Ok(dynamic_family) if dynamic_family.pin() => return dynamic_family,
             // Another thread unregistered the family before `pin` could prevent that, so register
             // the family again.
-            Ok(_) => return Self::register_static(definition, label_names, options),
+            Ok(_) => return Self::register_static(definition, label_names, options, register),
             Err(error) => error,
         };
         // The family was rejected. All its updates go to one slot, whose count is exported as

@@ -145,8 +145,8 @@ impl DynamicFamily {
         // The hash lets a running timer find out whether its series was removed or has expired.
         // Only histograms with an expiry need the hash: other kinds have no timers, and without
         // expiry a missing series can only have been removed.
-        let keeps_hash =
-            self.definition.kind == Kind::Histogram && self.config.expire_after.is_some();
+        let keeps_hash = matches!(self.definition.kind, Kind::Histogram | Kind::FloatHistogram)
+            && self.config.expire_after.is_some();
         self.removals.push(hash, keeps_hash);
     }
 

@@ -1,0 +1,93 @@
+//! The types of handle that a family can contain.
+
+use crate::record::float::cells::ExactBuckets;
+use crate::record::float::series::{FloatHandle, FloatSeries};
+use crate::record::handle::RawHandle;
+use crate::record::timing::TimingStorage;
+use crate::registry::SlotGuard;
+use crate::{
+    Counter, FloatCounter, FloatHistogram, Gauge, Histogram, IntGauge, IntHistogram, Kind, Timing,
+    UpDownCounter,
+};
+use tachometer_kernel::slots::SINK;
+
+/// A handle that a family can contain. Other crates cannot name this trait, which seals it.
+#[diagnostic::on_unimplemented(
+    message = "a family cannot contain `{Self}`",
+    note = "write the handle first and the labels second, as in `FamilyOf<Counter, MyLabels>`"
+)]
+pub trait Element: Sized + 'static {
+    const SERIES_KIND: Kind;
+    /// Whether the series are [`Timing`]s, whose kind is that of a float histogram if they have
+    /// buckets.
+    const IS_TIMING: bool = false;
+
+    fn from_series(series: FoundSeries) -> Self;
+}
+
+/// What a family has found for a handle.
+#[derive(Debug)]
+pub struct FoundSeries {
+    /// `None` if the handle's updates are to be discarded.
+    pub(super) guard: Option<SlotGuard>,
+    pub(super) buckets: Option<&'static ExactBuckets>,
+    /// Whether the slot of `guard` only counts the updates of a rejected family.
+    pub(super) is_rejected: bool,
+}
+
+impl FoundSeries {
+    pub(super) const NONE: FoundSeries =
+        FoundSeries { guard: None, buckets: None, is_rejected: false };
+
+    #[inline]
+    fn into_raw(self, kind: Kind) -> RawHandle {
+        self.guard.map_or_else(|| RawHandle::discarding(kind), RawHandle::bound)
+    }
+
+    #[inline]
+    fn into_float(self) -> FloatHandle {
+        FloatHandle::bound(match self.guard {
+            Some(guard) if self.is_rejected => FloatSeries::rejected(guard.slot() as u32),
+            Some(guard) => FloatSeries::new(guard, self.buckets),
+            None => FloatSeries::rejected(SINK as u32),
+        })
+    }
+}
+
+macro_rules! elements {
+    ($($handle:ident: $kind:ident, |$series:ident| $make:expr;)+) => {$(
+        impl Element for $handle {
+            const SERIES_KIND: Kind = Kind::$kind;
+
+            #[inline]
+            fn from_series($series: FoundSeries) -> Self {
+                $make
+            }
+        }
+    )+};
+}
+
+elements! {
+    Counter: Counter, |series| Counter::from_raw(series.into_raw(Kind::Counter));
+    UpDownCounter: UpDownCounter, |series| UpDownCounter::from_raw(series.into_raw(Kind::UpDownCounter));
+    Gauge: Gauge, |series| Gauge::from_raw(series.into_raw(Kind::Gauge));
+    IntGauge: Gauge, |series| IntGauge(Gauge::from_series(series));
+    Histogram: Histogram, |series| Histogram::from_raw(series.into_raw(Kind::Histogram));
+    FloatCounter: FloatCounter, |series| FloatCounter(series.into_float());
+    FloatHistogram: FloatHistogram, |series| FloatHistogram(series.into_float());
+    IntHistogram: FloatHistogram, |series| IntHistogram(series.into_float());
+}
+
+impl Element for Timing {
+    const SERIES_KIND: Kind = Kind::Histogram;
+    const IS_TIMING: bool = true;
+
+    #[inline]
+    fn from_series(series: FoundSeries) -> Self {
+        let kind = series.guard.as_ref().map(|guard| guard.definition().kind);
+        Timing(match kind {
+            Some(Kind::FloatHistogram) => TimingStorage::Exact(FloatHistogram::from_series(series)),
+            _ => TimingStorage::Nanoseconds(Histogram::from_series(series)),
+        })
+    }
+}

@@ -1,0 +1,249 @@
+//! The lookup of a series by its label values, which every family with run-time labels uses.
+
+use super::element::Element;
+use super::table::SeriesTable;
+use crate::Kind;
+use crate::record::owned::OwnedSeries;
+use crate::record::target::{Change, IfMissing, Record, Storage, Target};
+use crate::registry::SlotGuard;
+use crate::registry::allocation::{NO_HDR_SLOT, Place};
+use crate::registry::dynamic::key::Packed;
+use crate::registry::dynamic::{Format, Purpose, SeriesReservation};
+use std::marker::PhantomData;
+use tachometer_kernel::record::FastAccess;
+use tachometer_model::durations::DurationScale;
+
+/// The label values of a lookup.
+pub trait Key {
+    /// Calls `f` with the hash of the values, and the values in the form that a table compares.
+    /// This can run application code, so it must come before an update begins.
+    fn with_packed<T>(&self, f: impl FnOnce(u64, &[Packed<'_>]) -> T) -> T;
+
+    /// Like [`Key::with_packed`], for a caller that may create the series.
+    #[inline]
+    fn with_format<T>(&self, f: impl FnOnce(u64, &[Packed<'_>], Format<'_>) -> T) -> T {
+        self.with_packed(|hash, values| f(hash, values, None))
+    }
+}
+
+impl<K: Key> Key for &K {
+    #[inline(always)]
+    fn with_packed<T>(&self, f: impl FnOnce(u64, &[Packed<'_>]) -> T) -> T {
+        K::with_packed(self, f)
+    }
+
+    #[inline]
+    fn with_format<T>(&self, f: impl FnOnce(u64, &[Packed<'_>], Format<'_>) -> T) -> T {
+        K::with_format(self, f)
+    }
+}
+
+/// A series of the type `M` that has not been looked up yet.
+pub(crate) struct Search<'a, M, K> {
+    /// If this is `None`, updates are discarded.
+    table: Option<&'a SeriesTable>,
+    pub(super) key: K,
+    /// Keeps a timer from bringing back a series that was removed while it ran.
+    reservation: SeriesReservation,
+    metric: PhantomData<fn() -> M>,
+}
+
+impl<M, K: Copy> Copy for Search<'_, M, K> {}
+
+impl<M, K: Copy> Clone for Search<'_, M, K> {
+    fn clone(&self) -> Self {
+        *self
+    }
+}
+
+impl<'a, M, K> Search<'a, M, K> {
+    #[inline(always)]
+    pub(super) fn new(table: Option<&'a SeriesTable>, key: K) -> Self {
+        Search { table, key, reservation: SeriesReservation::NONE, metric: PhantomData }
+    }
+
+    #[inline(always)]
+    pub(super) fn by_ref(&self) -> Search<'a, M, &K> {
+        let Search { table, ref key, reservation, metric } = *self;
+        Search { table, key, reservation, metric }
+    }
+
+    pub(super) fn family_name(&self) -> &str {
+        self.table.map_or("", |table| table.family.name())
+    }
+}
+
+impl<M: Element, K: Key> Search<'_, M, K> {
+    /// Creates the series now, for a duration that is recorded later.
+    #[inline(always)]
+    pub(super) fn reserve(&mut self) {
+        if let Some(table) = self.table {
+            let removals = table.family.removal_count();
+            self.reservation = SeriesReservation::new(removals, self.place().is_some());
+        }
+    }
+
+    /// Finds or creates the series. Returns `None` if it could not be created.
+    #[inline(always)]
+    fn place(&self) -> Option<Place> {
+        #[cold]
+        #[inline(never)]
+        fn create(table: &SeriesTable, key: &impl Key) -> Option<Place> {
+            key.with_format(|hash, values, format| table.family.reserve(hash, values, format))
+        }
+        let table = self.table?;
+        let place = self.key.with_packed(
+            #[inline(always)]
+            |hash, values| {
+                let access = FastAccess::try_enter()?;
+                let member = table.family.get_inlined(&access, hash, values)?;
+                Some(member.place(member.lease.claim()?))
+            },
+        );
+        place.or_else(|| create(table, &self.key))
+    }
+}
+
+impl<M: Element, K: Key> Record for Search<'_, M, K> {
+    #[inline(always)]
+    fn update(self, change: impl Change) {
+        #[cold]
+        #[inline(never)]
+        fn update_slowly(
+            table: &SeriesTable,
+            key: &impl Key,
+            reservation: SeriesReservation,
+            change: &dyn Change,
+        ) {
+            key.with_format(|hash, values, format| {
+                table.update(hash, values, format, reservation, change);
+            });
+        }
+        let Some(table) = self.table else { return };
+        let is_done = self.key.with_packed(
+            #[inline(always)]
+            |hash, values| {
+                if let Some(access) = FastAccess::try_enter()
+                    && let Some(member) = table.family.get_inlined(&access, hash, values)
+                    && change.try_apply_in(&access, member.place(member.lease.peek(&access)))
+                {
+                    // The value of a gauge or a float counter cannot show whether it is idle,
+                    // because an update can leave it as it was.
+                    if matches!(M::SERIES_KIND, Kind::Gauge | Kind::FloatCounter) {
+                        member.touch();
+                    }
+                    return true;
+                }
+                false
+            },
+        );
+        if !is_done {
+            // The slow path takes references, which forces their targets into memory. Pass it
+            // copies, so that the fast path can keep the originals in registers.
+            let (key, change) = (self.key, change);
+            update_slowly(table, &key, self.reservation, &change);
+        }
+    }
+
+    /// The type rules out most cases, so that callers need no code for them.
+    #[inline(always)]
+    fn storage(&self) -> Storage {
+        let nanoseconds = Storage::Hdr(DurationScale::NANOSECONDS);
+        let buckets = || self.table.and_then(|table| table.buckets);
+        match M::SERIES_KIND {
+            Kind::Histogram if M::IS_TIMING => buckets().map_or(nanoseconds, Storage::Exact),
+            Kind::Histogram => {
+                self.table.map_or(nanoseconds, |table| Storage::Hdr(table.family.scale))
+            }
+            Kind::FloatHistogram => buckets().map_or(Storage::Scalar, Storage::Exact),
+            _ => Storage::Scalar,
+        }
+    }
+}
+
+impl<M: Element, K: Key> Target for Search<'_, M, K> {
+    fn with_series<T>(
+        self,
+        if_missing: IfMissing,
+        f: impl FnOnce(Place, Option<&SlotGuard>) -> T,
+    ) -> Option<T> {
+        let family = &self.table?.family;
+        let guard = self.key.with_format(|hash, values, format| match if_missing {
+            IfMissing::Create => Some(family.acquire_slowly(hash, values, format, Purpose::Update)),
+            IfMissing::Skip => family.peek(hash, values, format),
+        })?;
+        Some(f(guard.place(), Some(&guard)))
+    }
+
+    fn unregister(self) {
+        if let Some(table) = self.table {
+            self.key.with_format(|_, values, format| table.family.remove_formatted(values, format));
+        }
+    }
+
+    #[inline(always)]
+    fn into_owned(self) -> OwnedSeries {
+        #[cold]
+        #[inline(never)]
+        fn own_slowly(table: &SeriesTable, key: &impl Key) -> OwnedSeries {
+            key.with_format(|hash, values, format| table.own(hash, values, format))
+        }
+        let storage = self.storage();
+        let Some(table) = self.table else { return OwnedSeries::discarding(storage) };
+        let owned = self.key.with_packed(
+            #[inline(always)]
+            |hash, values| {
+                let access = FastAccess::try_enter()?;
+                let member = table.family.get_inlined(&access, hash, values)?;
+                OwnedSeries::try_new(member.place_for_reference()?, storage)
+            },
+        );
+        match owned {
+            Some(series) => series,
+            None => own_slowly(table, &{ self.key }),
+        }
+    }
+
+    #[inline(always)]
+    fn sampling_slot(self) -> u32 {
+        self.place().map_or(NO_HDR_SLOT, |place| self.storage().hdr_slot(place))
+    }
+}
+
+/// Defines the methods that a public lookup, which wraps a `Search<$element, $key>`, has beside those
+/// of its kind.
+macro_rules! lookup_targets {
+    ($element:ty, $key:ty) => {
+        #[inline(always)]
+        fn target(self) -> Search<'a, $element, $key> {
+            self.0
+        }
+
+        #[inline(always)]
+        fn shared_target(&self) -> Search<'a, $element, &$key> {
+            self.0.by_ref()
+        }
+    };
+}
+pub(super) use lookup_targets;
+
+/// Defines the items of [`TimerTarget`](crate::record::timer::TimerTarget) for a public lookup.
+macro_rules! timed_lookup {
+    () => {
+        #[inline(always)]
+        fn recorder(&self) -> impl Record {
+            self.0.by_ref()
+        }
+
+        #[inline(always)]
+        fn reserve(&mut self) {
+            self.0.reserve();
+        }
+
+        #[inline(always)]
+        fn sampling_slot(&self) -> u32 {
+            self.0.by_ref().sampling_slot()
+        }
+    };
+}
+pub(super) use timed_lookup;

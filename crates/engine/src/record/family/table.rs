@@ -1,0 +1,131 @@
+//! The part of a family with run-time labels that does not depend on its types: the slow paths
+//! that create a series for an update or for a handle.
+
+use super::element::FoundSeries;
+use crate::Kind;
+use crate::record::float::cells::ExactBuckets;
+use crate::record::owned::OwnedSeries;
+use crate::record::target::{Change, Storage};
+use crate::registry::allocation::is_float;
+use crate::registry::dynamic::key::Packed;
+use crate::registry::dynamic::{DynamicFamily, Format, Purpose, SeriesReservation};
+use std::panic::{RefUnwindSafe, UnwindSafe};
+use std::sync::Arc;
+use tachometer_kernel::record::{Access, Update, apply};
+use tachometer_kernel::sync::reentrancy::Busy;
+
+/// A registered family.
+#[derive(Clone, Debug)]
+pub(crate) struct SeriesTable {
+    pub(crate) family: Arc<DynamicFamily>,
+    /// `Some` if the series are float histograms, unless the family was rejected.
+    pub(crate) buckets: Option<&'static ExactBuckets>,
+}
+
+// No application code runs while the family changes, so a panic cannot corrupt it.
+impl UnwindSafe for SeriesTable {}
+impl RefUnwindSafe for SeriesTable {}
+
+impl SeriesTable {
+    pub(crate) fn new(family: Arc<DynamicFamily>) -> SeriesTable {
+        let definition = family.definition();
+        let has_buckets = definition.kind == Kind::FloatHistogram && !family.is_rejected();
+        SeriesTable { buckets: has_buckets.then(|| ExactBuckets::of(definition)), family }
+    }
+
+    pub(super) fn storage(&self) -> Storage {
+        match (self.buckets, self.family.definition().kind) {
+            (Some(buckets), _) => Storage::Exact(buckets),
+            (None, Kind::Histogram) => Storage::Hdr(self.family.scale),
+            (None, _) => Storage::Scalar,
+        }
+    }
+
+    /// Whether this is a rejected family of floats, whose one slot counts its updates.
+    pub(super) fn has_no_floats(&self) -> bool {
+        self.family.is_rejected() && is_float(self.family.definition().kind)
+    }
+
+    /// Applies `change` to the series with the label values `values`, and creates it if necessary.
+    /// It does not create a series that was removed after `reservation` was made.
+    #[cold]
+    #[inline(never)]
+    pub(super) fn update(
+        &self,
+        hash: u64,
+        values: &[Packed<'_>],
+        format: Format<'_>,
+        reservation: SeriesReservation,
+        change: &dyn Change,
+    ) {
+        let family = &*self.family;
+        if self.has_no_floats() {
+            let slot = family.overflow_with_pending_export().slot() as u32;
+            return apply(Update::Add { slot, n: 1 });
+        }
+        // A series can be removed between its creation and the update, and a snapshot can then take
+        // its final value. So the slot always comes from a lookup inside the update, which the
+        // snapshot waits for.
+        loop {
+            let access = Access::enter();
+            // Discard the update if the application has removed the series since it was reserved.
+            if reservation.is_reserved()
+                && family.get(&access, hash, values).is_none()
+                && !family.may_create(reservation, hash)
+            {
+                return;
+            }
+            if let Some(place) = family.place_for_update(&access, hash, values) {
+                return change.apply_in(&access, place);
+            }
+            if family.has_ended() {
+                return;
+            }
+            drop(access);
+            let Some(_busy) = Busy::begin() else {
+                // The thread is already inside the engine, so creating the series could deadlock.
+                // Use the overflow series, which is shared by all label values that have no series.
+                return change.apply_slowly(family.overflow_with_pending_export().place());
+            };
+            let purpose = change.purpose();
+            let Some(guard) = family.get_or_overflow(values, format, purpose) else { return };
+            family.export_pending_overflow();
+            if family.is_overflow(&guard) {
+                return change.apply_slowly(guard.place());
+            }
+            if purpose != Purpose::Update {
+                // The gauge was set under the lock that a removal takes.
+                return;
+            }
+        }
+    }
+
+    /// Finds or creates the series of `values`, for a handle. If the thread is already inside the
+    /// engine, creating a series would deadlock, so this returns the overflow series instead.
+    pub(super) fn find(
+        &self,
+        values: &[Packed<'_>],
+        format: Format<'_>,
+        purpose: Purpose,
+    ) -> FoundSeries {
+        let family = &*self.family;
+        let existing = if purpose == Purpose::Handle { family.try_acquire(values) } else { None };
+        let guard = existing.or_else(|| {
+            let Some(_busy) = Busy::begin() else {
+                return (!family.has_ended()).then(|| family.acquire(values, None));
+            };
+            let guard = family.get_or_overflow(values, format, purpose);
+            family.export_pending_overflow();
+            guard
+        });
+        FoundSeries { guard, buckets: self.buckets, is_rejected: family.is_rejected() }
+    }
+
+    /// Finds or creates the series of `values`, for a timer or a guard.
+    #[cold]
+    #[inline(never)]
+    pub(super) fn own(&self, hash: u64, values: &[Packed<'_>], format: Format<'_>) -> OwnedSeries {
+        let guard = self.family.acquire_slowly(hash, values, format, Purpose::Reference);
+        OwnedSeries::new(guard.place(), self.storage(), Some(&guard))
+    }
+}
