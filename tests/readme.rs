@@ -60,6 +60,22 @@ fn assert_tutorial_is_served(listener: &tachometer::Listener) {
     }
 }
 
+#[test]
+fn each_introduction_has_the_same_table_of_types() {
+    let table_in = |file: &str| {
+        let text = read(Path::new(env!("CARGO_MANIFEST_DIR")).join(file));
+        // The crate's front page is a comment, and links to the types.
+        let text = text.replace("//! ", "").replace("[`", "`").replace("`]", "`");
+        let rows = text.lines().skip_while(|line| *line != "| To | Use |");
+        Vec::from_iter(rows.take_while(|line| line.starts_with('|')).map(str::to_owned))
+    };
+    let table = table_in("README.md");
+    assert!(table.iter().any(|row| row.contains("`FamilyOf`")), "{table:#?}");
+    for file in ["docs/tutorial.md", "docs/concepts.md", "src/lib.rs"] {
+        assert_eq!(table_in(file), table, "{file}");
+    }
+}
+
 /// rustdoc hides a line that starts with `# `, but Markdown shows it, and it is not Rust.
 #[test]
 fn no_example_hides_a_line() {
