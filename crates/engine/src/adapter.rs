@@ -4,6 +4,7 @@
 //!   slot: its position in each thread's storage. A [`Lease`] records updates in that slot. The
 //!   lease can be revoked, so that a [`Sweep`] can reclaim the slot once the series is
 //!   [idle](IdleState).
+//! - A [`Watch`] reports that a series was unregistered.
 //! - [`Summaries`] records summaries.
 //! - [`current_trace`] returns the IDs for an exemplar.
 //! - [`giving_way`] registers the metrics that a release adds to an existing probe or collector.
@@ -33,11 +34,13 @@ pub use crate::registry::expiry::{add_sweeper, unbind};
 pub use crate::registry::giving_way::giving_way;
 pub use crate::registry::idle::{ExpiryAction, IdleState, Sweep, SweepContext};
 pub use crate::registry::start_times::had_snapshot;
+pub use crate::registry::watch::Watch;
 pub use crate::registry::{SlotGuard, declare_bundle, scope_without_overridden};
 pub use crate::summary::family::Summaries;
 pub use crate::summary::has_expired;
 pub use crate::time::timer_clock::{TimerInstant, wall_time};
 pub use tachometer_kernel::cohorts::Cohorts;
+pub use tachometer_kernel::record::GaugeChange;
 pub use tachometer_kernel::ring::Ring;
 pub use tachometer_kernel::running::RunningClock;
 pub use tachometer_kernel::slowest::Table as SlowestTable;

@@ -11,7 +11,9 @@ use crate::registry::SlotGuard;
 use crate::registry::allocation::Place;
 use std::sync::atomic::{AtomicU32, Ordering};
 use tachometer_kernel::lease;
-use tachometer_kernel::record::{Access, FastAccess, TracedValue, Update, try_add_leased};
+use tachometer_kernel::record::{
+    Access, FastAccess, GaugeChange, TracedValue, Update, try_add_leased,
+};
 use tachometer_kernel::slots::SINK;
 use tachometer_model::definition::DefinitionExt as _;
 
@@ -81,6 +83,18 @@ impl Lease {
             access.apply(Update::Record { slot, value, n: n - 1 });
         }
         true
+    }
+
+    /// Tries to change a gauge on the fast path, like [`Lease::add_fast`].
+    #[inline(always)]
+    pub fn change_gauge_fast(&self, change: GaugeChange) -> bool {
+        let Some(access) = FastAccess::try_enter() else { return false };
+        access.try_apply(Update::Gauge { slot: self.0.peek(&access), change })
+    }
+
+    /// Changes a gauge. Returns `false` without an effect if the lease has ended.
+    pub fn change_gauge(&self, change: GaugeChange) -> bool {
+        self.apply(|slot| Update::Gauge { slot, change })
     }
 
     /// Returns the slot as a gauge. Use this only with a lease that is never revoked.

@@ -58,6 +58,7 @@ mod state;
 mod trial;
 mod unregister;
 mod waiting;
+pub(crate) mod watch;
 
 pub use settings::RegistrySettings;
 

@@ -30,6 +30,10 @@ impl<T> Notes<T> {
         self.notes.get(&serial_number).map(|(_, note)| note)
     }
 
+    pub(super) fn remove(&mut self, registration: &Registration) -> Option<T> {
+        self.notes.remove(&registration.serial_number()).map(|(_, note)| note)
+    }
+
     pub(super) fn iter(&self) -> impl Iterator<Item = (u64, &T)> {
         self.notes.iter().map(|(serial_number, (_, note))| (*serial_number, note))
     }

@@ -21,6 +21,7 @@ use super::series::Series;
 use super::series_labels::SeriesLabels;
 use super::settings::{RegistrySettings, Settings};
 use super::slowest::SlowestTables;
+use super::watch::Watches;
 use once_cell::race::OnceBox;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -92,6 +93,8 @@ pub(crate) struct Tables {
     pub(super) resume_state: ResumeState,
     /// The series that were recently removed from float families.
     pub(super) removed_floats: Notes<Removal>,
+    /// The adapters to tell when a series is unregistered.
+    pub(super) watches: Notes<Watches>,
     /// The recorded counters that copy a total from elsewhere.
     pub(super) copied_totals: super::start_times::CopiedTotals,
     /// The ID of the latest layout. Registrations with a higher serial number are not in it.

@@ -17,6 +17,7 @@ use super::contents::ScopeContents;
 use super::registration::Flag;
 use super::scan::CHUNK_LEN;
 use super::series_labels::Labelled as _;
+use super::watch::DueWatches;
 use super::{
     CollectorHook, Registration, Registry, RegistryInner, SlotGuard, Tables, checked_labels,
 };
@@ -34,6 +35,7 @@ use tachometer_model::layout::ValueSource;
 pub(super) struct RemovedItems {
     hooks: Vec<CollectorHook>,
     pub(super) scopes: Vec<ScopeContents>,
+    watches: DueWatches,
 }
 
 impl Registry {
@@ -47,7 +49,8 @@ impl Registry {
     /// are removed at once.
     ///
     /// Handles that still exist remain safe to use, but their updates are no longer exported after
-    /// that snapshot. Their memory is freed when they are dropped.
+    /// that snapshot. Their memory is freed when they are dropped. An update through the adapter
+    /// for `metrics`, OpenTelemetry or `tracing` registers its series again.
     ///
     /// The scope can be used again, and its series then start from zero. A new gauge or up-down
     /// counter replaces the old one at once. A new counter or histogram is withheld until a
@@ -158,6 +161,7 @@ impl RegistryInner {
         let has_engine = tables.has_engine();
         let registrations = if has_engine { Vec::new() } else { tables.remove_ended(usize::MAX) };
         drop((tables, setup));
+        removed.watches.call();
         drop((registrations, removed));
         if !has_engine {
             locks::reclaim_if_due();
@@ -321,6 +325,7 @@ impl Tables {
             return false;
         }
         self.push_ended(registration);
+        removed.watches.add(self, registration);
         if let Some(scope) = &registration.scope {
             let remove = |contents: &mut ScopeContents| contents.remove(registration);
             removed.scopes.extend(self.scopes.remove_from(&scope.labels, remove));
