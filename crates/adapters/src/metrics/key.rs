@@ -9,7 +9,7 @@ pub(super) trait Key: Clone + PartialEq + 'static {
     /// Whether both keys point to the same data, which is cheaper to check than comparing their
     /// text.
     fn is_identical(&self, other: &Self) -> bool;
-    /// Returns a copy that is cheap to clone.
+    /// Returns a copy that is cheap to clone, except before `metrics` 0.24.4.
     fn retained(&self) -> Self;
     fn into_any(self) -> AnyKey;
     /// Returns the key inside `any` if it is of this version.
@@ -90,6 +90,18 @@ macro_rules! impl_key {
         }
     };
 }
+
+/// Stands in for `Key::to_retained` before `metrics` 0.24.4. In later versions, the compiler
+/// prefers the key's own method.
+#[allow(dead_code, reason = "only earlier versions need it")]
+trait ToRetained: Clone {
+    fn to_retained(&self) -> Self {
+        self.clone()
+    }
+}
+
+impl ToRetained for metrics::Key {}
+
 impl_key!(metrics V24, have_same_addresses);
 // For 0.25, compare only the addresses of the keys themselves. Getting the address of the labels
 // can allocate in that version. Callers fall back to `==`, which in 0.25 starts by comparing the
