@@ -142,8 +142,14 @@ impl<K: Clone, V: Clone> Cache<K, V> {
     where
         K: PartialEq,
     {
+        self.remove_if(hash, |other, _| other == key);
+    }
+
+    /// Removes the entries with this hash that `is_removed` selects.
+    #[cold]
+    pub(crate) fn remove_if(&self, hash: u64, is_removed: impl Fn(&K, &V) -> bool) {
         let _guard = self.write_lock.lock();
-        self.update(hash, |entries| entries.retain(|(other, _)| other != key));
+        self.update(hash, |entries| entries.retain(|(key, value)| !is_removed(key, value)));
     }
 
     /// Copies the partition of `hash`, applies `change` to the entries with that hash, and swaps in

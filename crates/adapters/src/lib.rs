@@ -26,6 +26,8 @@ pub mod probes;
 pub mod process;
 #[cfg(any(feature = "metrics", feature = "opentelemetry", feature = "tracing"))]
 mod registrar;
+#[cfg(any(feature = "metrics", feature = "opentelemetry", feature = "tracing"))]
+mod series_cache;
 #[cfg(feature = "tokio")]
 pub mod tokio;
 #[cfg(feature = "tower")]

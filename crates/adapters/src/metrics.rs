@@ -50,6 +50,12 @@
 //!
 //! Describe a metric before its first use. Later descriptions are ignored.
 //!
+//! # Unregistering
+//!
+//! After a series is [unregistered](Registry::unregister_series), the next update registers it
+//! again, from zero. That also holds for a handle that the application has kept, unless it is a
+//! summary's.
+//!
 //! # Exemplars
 //!
 //! After [`exemplars_from`](crate::exemplars_from), histograms link their values to the current
@@ -72,9 +78,10 @@
 //!
 //! If the application keeps a counter's handle, `increment` costs a virtual call and
 //! [`Counter::add`](tachometer_engine::Counter::add). A macro call also looks up the handle in a
-//! thread-local table, without locking or allocating, and increments and decrements the handle's
-//! reference count. The lookup uses the key's address if the key is a `static`, and its contents
-//! otherwise. A thread's first use of a series can allocate, even after
+//! thread-local table, without locking or allocating, and increments and decrements a reference
+//! count. A series has up to 16 of those, which threads take in turn, at 128 bytes each. The lookup
+//! uses the key's address if the key is a `static`, and its contents otherwise. A thread's first
+//! use of a series can allocate, even after
 //! [`prepare_thread`](tachometer_engine::prepare_thread). Using a new series, or one beyond the
 //! limit, takes a lock.
 
@@ -82,6 +89,7 @@ mod compat;
 mod descriptions;
 mod handle;
 mod key;
+mod stripes;
 mod summaries;
 mod thread_cache;
 mod versions;
@@ -97,6 +105,7 @@ use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
+use stripes::{Stripe, Stripes};
 use summaries::CompatSummaries;
 use tachometer_engine::adapter::{Sweep, SweepContext, add_sweeper};
 use tachometer_engine::diagnostics::{Level, log_message};
@@ -123,6 +132,9 @@ struct SeriesStore {
     descriptions: Descriptions,
     /// Unset if series do not expire.
     idle_timeout: OnceLock<Duration>,
+    /// Whether there may be handles whose series were unregistered. Relaxed: a sweep then locks
+    /// each handle.
+    needs_sweep: Arc<AtomicBool>,
     counters: HandleStore<Counter>,
     gauges: HandleStore<Gauge>,
     histograms: HandleStore<Histogram>,
@@ -136,8 +148,8 @@ struct SeriesStore {
 /// The handles of one type of metric.
 #[derive(Debug)]
 struct HandleStore<M> {
-    /// Maps the key that created each series to the series' handle. Lookups take no lock.
-    cache: Cache<AnyKey, Arc<Handle<M>>>,
+    /// Maps the key that created each series to the series' stripes. Lookups take no lock.
+    cache: Cache<AnyKey, Arc<Stripes<M>>>,
     /// Maps the name and sanitized labels of each series to its handle, so that equivalent keys
     /// share a handle. Locked while a series is created.
     by_series: ForkLock<HashMap<(String, Labels), StoredHandle<M>>>,
@@ -147,12 +159,14 @@ struct HandleStore<M> {
     has_logged: AtomicBool,
 }
 
+/// The `StoredHandle::sweeps_kept` of a handle that the current sweep drops.
+const FORGOTTEN: u32 = u32::MAX;
+
 #[derive(Debug)]
 struct StoredHandle<M> {
-    /// `None` only while `HandleStore::sweep` has moved the handle out.
-    handle: Option<Arc<Handle<M>>>,
-    /// Whether the handle is also in `HandleStore::cache`.
-    is_cached: bool,
+    handle: Arc<Handle<M>>,
+    /// `Some` while the handle is also in `HandleStore::cache`.
+    stripes: Option<Arc<Stripes<M>>>,
     /// The number of sweeps for which the handle has been kept only for its total.
     sweeps_kept: u32,
 }
@@ -164,18 +178,21 @@ impl Recorder {
     /// Returns an error if the recorder's self-monitoring metrics cannot be registered.
     pub fn new(registry: &Registry) -> Result<Recorder, Error> {
         static NEXT_ID: AtomicU64 = AtomicU64::new(0);
-        let series = SeriesStore {
+        let series = Arc::new(SeriesStore {
             registrar: Arc::new(Registrar::new(registry, "metrics")?),
             descriptions: Descriptions::new(),
             idle_timeout: OnceLock::new(),
+            needs_sweep: Arc::default(),
             counters: HandleStore::new(),
             gauges: HandleStore::new(),
             histograms: HandleStore::new(),
             float_histograms: HandleStore::new(),
             compat: OnceLock::new(),
-        };
+        });
+        let sweeper: Arc<dyn Sweep> = series.clone();
+        add_sweeper(registry, Arc::downgrade(&sweeper));
         // Relaxed: the ID only has to be unique.
-        Ok(Recorder { id: NEXT_ID.fetch_add(1, Ordering::Relaxed), series: Arc::new(series) })
+        Ok(Recorder { id: NEXT_ID.fetch_add(1, Ordering::Relaxed), series })
     }
 
     /// Sets the maximum number of series per metric. The default is
@@ -240,12 +257,7 @@ impl Recorder {
     /// # Ok::<(), tachometer::Error>(())
     /// ```
     pub fn idle_timeout(self, timeout: Duration) -> Self {
-        if let Some(registry) = self.series.registrar.registry.upgrade()
-            && self.series.idle_timeout.set(timeout).is_ok()
-        {
-            let sweeper: Arc<dyn Sweep> = self.series.clone();
-            add_sweeper(&registry, Arc::downgrade(&sweeper));
-        }
+        let _ = self.series.idle_timeout.set(timeout);
         self
     }
 
@@ -284,7 +296,7 @@ impl Recorder {
         &self,
         store: &HandleStore<M>,
         key: &K,
-    ) -> Option<Arc<Handle<M>>> {
+    ) -> Option<Arc<Stripe<M>>> {
         thread_cache::find(self.id, key).or_else(|| self.find_or_create(store, key))
     }
 
@@ -295,12 +307,11 @@ impl Recorder {
         &self,
         store: &HandleStore<M>,
         key: &K,
-    ) -> Option<Arc<Handle<M>>> {
+    ) -> Option<Arc<Stripe<M>>> {
         if M::KIND == Kind::Histogram && self.series.compat.get().is_some() {
             return None;
         }
-        let cached = store.cache.with(key.hash(), |other| key.matches(other), Arc::clone);
-        let (handle, is_overflow) = match cached {
+        let (handle, is_overflow) = match store.find(key) {
             Some(handle) => (handle, false),
             None => self.series.find_or_register(store, key)?,
         };
@@ -317,7 +328,7 @@ impl Recorder {
     fn refused_handle(&self, kind: Kind, name: &str) -> Option<Arc<RefusedHandle>> {
         let registrar = &self.series.registrar;
         let is_ignored = kind != Kind::Histogram && registrar.is_duplicate_process_metric(name);
-        (!is_ignored).then(|| Arc::new(RefusedHandle(registrar.refused.conflict.clone())))
+        (!is_ignored).then(|| Arc::new(RefusedHandle(registrar.clone())))
     }
 }
 
@@ -328,41 +339,34 @@ impl SeriesStore {
         &self,
         store: &HandleStore<M>,
         key: &impl Key,
-    ) -> Option<(Arc<Handle<M>>, bool)> {
+    ) -> Option<(Arc<Stripe<M>>, bool)> {
         let bounds = match M::KIND {
             Kind::FloatHistogram => Some(self.compat.get()?.bounds(&self.registrar, key.name())?),
             _ => None,
         };
         let mut by_series = store.by_series.lock();
         // Another thread may have created the series while this thread waited for the lock.
-        if let Some(handle) = store.cache.with(key.hash(), |other| key.matches(other), Arc::clone) {
+        if let Some(handle) = store.find(key) {
             return Some((handle, false));
         }
 
         // A different key can name the same series, for example with its labels in another order.
         let name_and_labels =
             (key.name().to_owned(), self.registrar.sanitized_labels(M::KIND, key.labels()));
-        if let Some(StoredHandle { handle: Some(handle), is_cached, .. }) =
-            by_series.get_mut(&name_and_labels)
-        {
-            if !std::mem::replace(is_cached, true) {
-                store.cache.insert(handle.key.hash(), handle.key.clone(), handle.clone());
-            }
-            return Some((handle.clone(), false));
+        if let Some(stored) = by_series.get_mut(&name_and_labels) {
+            return Some((store.cached_stripe(stored), false));
         }
 
         let resolved =
             self.registrar.find_or_register_slot(M::KIND, key.name(), key.labels(), bounds)?;
         let is_overflow = resolved.is_overflow;
         let key = key.retained().into_any();
-        let handle = Arc::new(Handle::new(key.clone(), resolved, self.registrar.clone()));
-        if !is_overflow {
-            store.cache.insert(key.hash(), key, handle.clone());
-            let stored =
-                StoredHandle { handle: Some(handle.clone()), is_cached: true, sweeps_kept: 0 };
-            by_series.insert(name_and_labels, stored);
+        let handle = Handle::new(key, resolved, self.registrar.clone(), self.needs_sweep.clone());
+        if is_overflow {
+            return Some((Arc::new(Stripe(handle)), true));
         }
-        Some((handle, is_overflow))
+        let stored = StoredHandle { handle, stripes: None, sweeps_kept: 0 };
+        Some((store.cached_stripe(by_series.entry(name_and_labels).or_insert(stored)), false))
     }
 }
 
@@ -374,6 +378,22 @@ impl<M: NativeMetric> HandleStore<M> {
             has_forgotten_totals: AtomicBool::new(false),
             has_logged: AtomicBool::new(false),
         }
+    }
+
+    /// Returns the calling thread's stripe, if `key` is in the cache.
+    fn find(&self, key: &impl Key) -> Option<Arc<Stripe<M>>> {
+        self.cache.with(key.hash(), |other| key.matches(other), |stripes| stripes.for_thread())
+    }
+
+    /// Adds a handle to the cache unless it is there, and returns the calling thread's stripe.
+    fn cached_stripe(&self, stored: &mut StoredHandle<M>) -> Arc<Stripe<M>> {
+        let StoredHandle { handle, stripes, .. } = stored;
+        let stripes = stripes.get_or_insert_with(|| {
+            let stripes = Stripes::new(handle.clone());
+            self.cache.insert(handle.key.hash(), handle.key.clone(), stripes.clone());
+            stripes
+        });
+        stripes.for_thread()
     }
 
     /// Logs once that totals were forgotten. A sweep cannot, because a logger may record metrics.
@@ -390,31 +410,31 @@ impl<M: NativeMetric> HandleStore<M> {
         }
     }
 
-    /// Expires the series that have not been updated for `timeout`. Called for each snapshot.
+    /// Expires the series that have not been updated for `timeout`. Returns whether handles without
+    /// a series may be left.
     ///
-    /// The handle of an expired series is first removed from `cache`. A later sweep drops the
-    /// handle if it has no other owner, and no total to continue from.
-    fn sweep(&self, timeout: Duration, context: &SweepContext<'_>) {
+    /// The handle of a series that has expired or was unregistered is first removed from `cache`. A
+    /// later sweep drops the handle if it has no other owner, and no total to continue from.
+    fn sweep(&self, timeout: Option<Duration>, context: &SweepContext<'_>) -> bool {
         // The thread that holds the lock may be waiting for the current snapshot, so skip this
         // sweep instead of blocking.
-        let Some(mut by_series) = self.by_series.try_lock() else { return };
-        let mut kept_count = 0;
+        let Some(mut by_series) = self.by_series.try_lock() else { return true };
+        let (mut kept_count, mut has_leftovers) = (0, false);
         by_series.retain(|_, stored| {
-            let Some(handle) = stored.handle.take() else { return false };
             let sweeps_kept = std::mem::take(&mut stored.sweeps_kept);
-            if !handle.advance_expiry(timeout, context) {
-                stored.handle = Some(handle);
-            } else if std::mem::take(&mut stored.is_cached) {
-                self.cache.remove(handle.key.hash(), &handle.key);
-                stored.handle = Some(handle);
-            } else if handle.has_total() {
-                stored.sweeps_kept = sweeps_kept.saturating_add(1);
-                kept_count += 1;
-                stored.handle = Some(handle);
-            } else {
-                stored.handle = keep_if_used(handle);
+            if !stored.handle.advance_expiry(timeout, context) {
+                return true;
             }
-            stored.handle.is_some()
+            if stored.stripes.take().is_some() {
+                self.cache.remove(stored.handle.key.hash(), &stored.handle.key);
+            } else if stored.handle.has_total() {
+                stored.sweeps_kept = (sweeps_kept + 1).min(FORGOTTEN - 1);
+                kept_count += 1;
+            } else if stored.is_unused() {
+                return false;
+            }
+            has_leftovers = true;
+            true
         });
 
         if kept_count > MAX_EXPIRED_TOTALS {
@@ -422,31 +442,38 @@ impl<M: NativeMetric> HandleStore<M> {
                 Vec::from_iter(by_series.values_mut().filter(|stored| stored.sweeps_kept > 0));
             kept.select_nth_unstable_by_key(MAX_EXPIRED_TOTALS, |stored| stored.sweeps_kept);
             for oldest in &mut kept[MAX_EXPIRED_TOTALS..] {
-                oldest.handle = oldest.handle.take().and_then(keep_if_used);
-                self.has_forgotten_totals.fetch_or(oldest.handle.is_none(), Ordering::Relaxed);
+                if oldest.is_unused() {
+                    oldest.sweeps_kept = FORGOTTEN;
+                    self.has_forgotten_totals.store(true, Ordering::Relaxed);
+                }
             }
-            by_series.retain(|_, stored| stored.handle.is_some());
+            by_series.retain(|_, stored| stored.sweeps_kept != FORGOTTEN);
         }
+        has_leftovers
     }
 }
 
-/// Drops the handle of an expired series, unless it has another owner or an update has restored the
-/// series. It must not be in the shared cache, so that no thread can add it to its table again.
-fn keep_if_used<M: NativeMetric>(handle: Arc<Handle<M>>) -> Option<Arc<Handle<M>>> {
-    match Arc::try_unwrap(handle) {
-        Ok(handle) if handle.is_expired() => None,
-        Ok(handle) => Some(Arc::new(handle)),
-        Err(handle) => Some(handle),
+impl<M: NativeMetric> StoredHandle<M> {
+    /// Whether the handle has neither another owner nor a series. The owners are counted first,
+    /// because one of them could restore the series just before it lets go.
+    fn is_unused(&self) -> bool {
+        Arc::strong_count(&self.handle) == 1 && self.handle.is_expired()
     }
 }
 
 impl Sweep for SeriesStore {
     fn sweep(&self, context: &SweepContext<'_>) {
-        let Some(&timeout) = self.idle_timeout.get() else { return };
-        self.counters.sweep(timeout, context);
-        self.histograms.sweep(timeout, context);
-        self.float_histograms.sweep(timeout, context);
-        if let Some(compat) = self.compat.get() {
+        let timeout = self.idle_timeout.get().copied();
+        let is_due = self.needs_sweep.swap(false, Ordering::Relaxed);
+        let mut is_due_again = is_due && self.gauges.sweep(None, context);
+        if is_due || timeout.is_some() {
+            let has_leftovers = self.counters.sweep(timeout, context)
+                | self.histograms.sweep(timeout, context)
+                | self.float_histograms.sweep(timeout, context);
+            is_due_again |= has_leftovers && timeout.is_none();
+        }
+        self.needs_sweep.fetch_or(is_due_again, Ordering::Relaxed);
+        if let Some(compat) = self.compat.get().filter(|_| timeout.is_some()) {
             compat.sweep();
         }
     }

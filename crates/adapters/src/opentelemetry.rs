@@ -51,6 +51,10 @@
 //! `tachometer_facade_refused_total{facade="opentelemetry"}` counts the updates that could not be
 //! recorded, by reason.
 //!
+//! After a series of a synchronous instrument is
+//! [unregistered](tachometer_engine::Registry::unregister_series), the next update registers it
+//! again, from zero. An instrument that was bound to it then costs as much as an unbound one.
+//!
 //! # Building an instrument again
 //!
 //! Building an instrument again returns the same instrument, even through another meter or another

@@ -8,9 +8,11 @@
 )]
 
 mod conversion;
+mod refusals;
 pub(crate) mod sanitize;
 
 pub(crate) use conversion::Conversion;
+pub(crate) use refusals::RefusalCounters;
 
 use sanitize::{
     exporter_name, fingerprint, sanitize_labels, sanitize_metric_name, strip_unit_suffix,
@@ -19,8 +21,8 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use tachometer_engine::adapter::{
-    ADAPTER_REFUSALS, SlotGuard, attached, configured_family_limit, register_slot,
-    scope_without_overridden, unbind,
+    SlotGuard, Watch, attached, configured_family_limit, register_slot, scope_without_overridden,
+    unbind,
 };
 use tachometer_engine::columns::is_histogram;
 use tachometer_engine::diagnostics::{Level, log_message};
@@ -61,17 +63,6 @@ impl_native_metric! {
     FloatCounter into_float_counter, FloatHistogram into_float_histogram,
 }
 
-/// Counts the updates that could not be recorded, by reason.
-#[derive(Debug)]
-pub(crate) struct RefusalCounters {
-    /// Updates of metrics that are registered with another type, or cannot be registered at all.
-    pub(crate) conflict: Counter,
-    /// New series beyond a metric's limit.
-    pub(crate) limit: Counter,
-    /// Values that the metric cannot hold.
-    pub(crate) value: Counter,
-}
-
 /// Registers the series of one adapter, given their names and labels in the other library.
 #[derive(Debug)]
 pub(crate) struct Registrar {
@@ -109,7 +100,15 @@ struct Table {
     /// The exported names that are in use.
     exported_names: HashSet<String>,
     /// The label sets of each metric that count towards the metric's series limit.
-    series: HashMap<String, HashSet<Labels>>,
+    series: HashMap<String, HashMap<Arc<LabelSlice>, CountedSeries>>,
+}
+
+/// A series that counts towards its metric's limit until it expires or is unregistered.
+#[derive(Debug)]
+struct CountedSeries {
+    /// Tells the series from an earlier one with the same labels.
+    slot: usize,
+    _watch: Watch,
 }
 
 /// What the application has declared about a metric before using it.
@@ -121,6 +120,7 @@ struct Description {
 
 /// Sanitized label names and values, sorted by name. See [`Registrar::sanitized_labels`].
 pub(crate) type Labels = Vec<(String, String)>;
+type LabelSlice = [(String, String)];
 
 /// How many cache entries a series may take on average. One series can have several entries, which
 /// differ in label order or in labels with empty values.
@@ -141,6 +141,7 @@ struct MetricInfo {
 #[derive(Clone, Debug)]
 pub(crate) struct ResolvedSeries<M> {
     pub(crate) metric: M,
+    pub(crate) slot: SlotGuard,
     pub(crate) conversion: Conversion,
     /// Whether this is the series `overflow="true"`, which all label sets beyond the metric's limit
     /// share. It must not be cached, because it does not belong to one label set.
@@ -152,23 +153,14 @@ pub(crate) struct ResolvedSeries<M> {
 impl Registrar {
     /// Creates the state of one adapter. `adapter` is the adapter's name, such as `metrics` or
     /// `opentelemetry`.
-    pub(crate) fn new(registry: &Registry, adapter: &str) -> Result<Registrar, Error> {
-        let refused = |reason: &str| {
-            let help = "Metrics or updates that an adapter could not record unchanged, by reason.";
-            let metric = registry.metric(ADAPTER_REFUSALS, help);
-            metric.label("facade", adapter).label("reason", reason).counter()
-        };
+    pub(crate) fn new(registry: &Registry, adapter: &'static str) -> Result<Registrar, Error> {
         Ok(Registrar {
             registry: registry.downgrade(),
             scope: registry.constant_labels().to_vec(),
             limit: AtomicUsize::new(UNSET_LIMIT),
             uses_exporter_names: AtomicBool::new(false),
             ignores_case: adapter == "opentelemetry",
-            refused: RefusalCounters {
-                conflict: refused("conflict")?,
-                limit: refused("limit")?,
-                value: refused("value")?,
-            },
+            refused: RefusalCounters::new(registry, adapter)?,
             table: attached(registry, adapter, ForkLock::default),
         })
     }
@@ -278,20 +270,21 @@ impl Registrar {
         name: &str,
         labels: impl Iterator<Item = (&'a str, &'a str)>,
     ) -> Option<ResolvedSeries<M>> {
-        let ResolvedSeries { metric: slot, conversion, is_overflow, is_new } =
+        let ResolvedSeries { metric: (), slot, conversion, is_overflow, is_new } =
             self.find_or_register_slot(M::KIND, name, labels, None)?;
-        Some(ResolvedSeries { metric: M::from_slot(slot)?, conversion, is_overflow, is_new })
+        let metric = M::from_slot(slot.clone())?;
+        Some(ResolvedSeries { metric, slot, conversion, is_overflow, is_new })
     }
 
-    /// Like `find_or_register`, but returns the series' slot (its storage in the engine) instead of
-    /// a typed handle. `bounds` is set only for a float histogram.
+    /// Like `find_or_register`, but returns only the series' slot (its storage in the engine),
+    /// without a typed handle. `bounds` is set only for a float histogram.
     pub(crate) fn find_or_register_slot<'a>(
         &self,
         kind: Kind,
         name: &str,
         labels: impl Iterator<Item = (&'a str, &'a str)>,
         bounds: Option<&[f64]>,
-    ) -> Option<ResolvedSeries<SlotGuard>> {
+    ) -> Option<ResolvedSeries<()>> {
         let registry = self.registry.upgrade()?;
         let key = self.normalized_name(name);
         let name = if self.uses_exporter_names() { &key } else { name };
@@ -299,8 +292,8 @@ impl Registrar {
         let info = table.find_or_derive(kind, name, &key)?;
         let labels = self.sanitized_labels(kind, labels);
         let series = table.series.get(&key);
-        let is_existing = series.is_some_and(|series| series.contains(&labels));
-        let is_overflow = !is_existing && series.map_or(0, HashSet::len) >= self.limit();
+        let is_existing = series.is_some_and(|series| series.contains_key(&labels[..]));
+        let is_overflow = !is_existing && series.map_or(0, HashMap::len) >= self.limit();
 
         let unit = if kind == Kind::Histogram { info.conversion.unit } else { Unit::None };
         let labels = if is_overflow { overflow_labels() } else { labels };
@@ -309,15 +302,44 @@ impl Registrar {
         let builder = scope.metric(&info.exported_name, &info.help).unit(unit).buckets(buckets);
         let builder =
             labels.iter().fold(builder, |builder, (key, value)| builder.label(key, value));
-        let metric = register_slot(builder, kind).ok()?;
+        let slot = register_slot(builder, kind).ok()?;
 
         let conversion = info.conversion;
         // Reserve the metric's name even if the overflow series is its only series.
         table.exported_names.insert(info.exported_name.clone());
         table.metrics.entry(key.clone()).or_insert(info);
         self.refused.limit.add(is_overflow.into());
-        let is_new = !is_overflow && table.series.entry(key).or_default().insert(labels);
-        Some(ResolvedSeries { metric, conversion, is_overflow, is_new })
+        let is_new = !is_overflow && self.count_series(&mut table, key, labels, &slot);
+        Some(ResolvedSeries { metric: (), slot, conversion, is_overflow, is_new })
+    }
+
+    /// Counts a series towards the limit of the metric `key`. Returns `false` if it is counted
+    /// already, or has just been unregistered.
+    fn count_series(
+        &self,
+        table: &mut Table,
+        key: String,
+        labels: Labels,
+        guard: &SlotGuard,
+    ) -> bool {
+        let (series, slot) = (table.series.entry(key.clone()).or_default(), guard.slot());
+        if series.get(&labels[..]).is_some_and(|counted| counted.slot == slot) {
+            return false;
+        }
+        let labels: Arc<LabelSlice> = labels.into();
+        let (table, ended_labels) = (Arc::downgrade(&self.table), labels.clone());
+        // The metric keeps its name and unit, which handles that outlive the series rely on.
+        let watch = guard.on_unregister(move || {
+            if let Some(table) = table.upgrade()
+                && let Some(series) = table.lock().series.get_mut(&key)
+                && series.get(&ended_labels).is_some_and(|counted| counted.slot == slot)
+            {
+                series.remove(&ended_labels);
+            }
+        });
+        let Some(watch) = watch else { return false };
+        series.insert(labels, CountedSeries { slot, _watch: watch });
+        true
     }
 
     /// Returns the definition of a metric whose values the adapter publishes itself instead of
@@ -352,7 +374,7 @@ impl Registrar {
         let labels = self.sanitized_labels(info.kind, labels);
         let scope = scope_without_overridden(&registry, &labels);
         let is_removed = unbind(&scope, &info.exported_name, info.kind, labels.clone(), slot);
-        if is_removed && label_sets.remove(&labels) && label_sets.is_empty() {
+        if is_removed && label_sets.remove(&labels[..]).is_some() && label_sets.is_empty() {
             // Frees the name, so that short-lived names do not accumulate.
             exported_names.remove(&info.exported_name);
             metrics.remove(&key);

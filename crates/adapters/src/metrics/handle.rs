@@ -9,28 +9,31 @@
 //! restores the series before recording, so no update is lost. The restored series keeps its slot
 //! if it was still registered, and otherwise gets a new slot that starts at zero. Gauges do not
 //! expire.
+//!
+//! If the application unregisters the series, the lease ends at once, and the next update gets a
+//! new slot in the same way. An update reads the lease inside its critical section, so the old slot
+//! is not reused before that update has ended.
 
 use super::key::AnyKey;
 use crate::registrar::{Conversion, NativeMetric, Registrar, ResolvedSeries};
 use std::fmt;
 use std::marker::PhantomData;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tachometer_engine::adapter::{
-    ExpiryAction, IdleState, Lease, LeasedBuckets, SlotGuard, SweepContext, current_trace,
-    has_trace_source,
+    ExpiryAction, GaugeChange, IdleState, Lease, LeasedBuckets, SlotGuard, SweepContext, Watch,
+    current_trace, has_trace_source,
 };
 use tachometer_engine::columns::is_histogram;
-use tachometer_engine::{Counter, FloatHistogram, Histogram, Kind};
+use tachometer_engine::{Counter, FloatHistogram, Gauge, Histogram, Kind};
 use tachometer_support::sync::ForkLock;
 
 /// The handle of one series of the type `M`.
-// Aligned, so that the fields that an update reads do not share a cache line with the reference
-// count, which every macro call changes.
+// Aligned, so that the fields that an update reads share no cache line with data that changes.
 #[repr(align(64))]
 pub(super) struct Handle<M> {
-    pub(super) lease: Lease,
+    lease: Lease,
     /// The buckets of a float histogram. `None` for other types.
     buckets: Option<Box<LeasedBuckets>>,
     /// How a histogram converts its values to integers.
@@ -43,6 +46,9 @@ pub(super) struct Handle<M> {
     registrar: Arc<Registrar>,
     pub(super) key: AnyKey,
     registration: ForkLock<Registration>,
+    /// Set when the series is unregistered, to have the recorder look for unused handles.
+    needs_sweep: Arc<AtomicBool>,
+    this: Weak<Self>,
     metric: PhantomData<fn() -> M>,
 }
 
@@ -63,11 +69,18 @@ impl PlainValues {
     };
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Registration {
     /// `None` once the series is unregistered.
     slot: Option<SlotGuard>,
+    watch: Option<Watch>,
     idle: IdleState,
+}
+
+impl Registration {
+    fn of(slot: SlotGuard) -> Registration {
+        Registration { slot: Some(slot), ..Registration::default() }
+    }
 }
 
 impl<M> fmt::Debug for Handle<M> {
@@ -79,14 +92,14 @@ impl<M> fmt::Debug for Handle<M> {
 impl<M: NativeMetric> Handle<M> {
     pub(super) fn new(
         key: AnyKey,
-        resolved: ResolvedSeries<SlotGuard>,
+        resolved: ResolvedSeries<()>,
         registrar: Arc<Registrar>,
-    ) -> Self {
-        let idle = IdleState::default();
-        Handle {
-            lease: Lease::new(&resolved.metric),
+        needs_sweep: Arc<AtomicBool>,
+    ) -> Arc<Self> {
+        let handle = Arc::new_cyclic(|this| Handle {
+            lease: Lease::new(&resolved.slot),
             buckets: (M::KIND == Kind::FloatHistogram)
-                .then(|| Box::new(LeasedBuckets::new(&resolved.metric))),
+                .then(|| Box::new(LeasedBuckets::new(&resolved.slot))),
             conversion: resolved.conversion,
             plain_values: if is_histogram(M::KIND) && has_trace_source() {
                 PlainValues::NONE
@@ -97,9 +110,45 @@ impl<M: NativeMetric> Handle<M> {
             is_absolute: AtomicBool::new(false),
             registrar,
             key,
-            registration: ForkLock::new(Registration { slot: Some(resolved.metric), idle }),
+            registration: ForkLock::new(Registration::of(resolved.slot)),
+            needs_sweep,
+            this: this.clone(),
             metric: PhantomData,
+        });
+        handle.watch(&mut handle.registration.lock());
+        handle
+    }
+
+    /// Has the slot in `registration` released when the application unregisters its series. The
+    /// caller passes the locked contents of `self.registration`.
+    fn watch(&self, registration: &mut Registration) {
+        let Some(guard) = &registration.slot else { return };
+        let (this, slot) = (self.this.clone(), guard.slot());
+        registration.watch = guard.on_unregister(move || {
+            let Some(handle) = this.upgrade() else { return };
+            let mut registration = handle.registration.lock();
+            // The series may have expired and been restored since it was unregistered.
+            if registration.slot.as_ref().is_some_and(|guard| guard.slot() == slot) {
+                handle.release(&mut registration);
+            }
+        });
+        if registration.watch.is_none() {
+            self.release(registration);
         }
+    }
+
+    /// Gives up the slot of a series that was unregistered, and forgets its total.
+    fn release(&self, registration: &mut Registration) {
+        // An update can claim the lease between the two steps.
+        self.lease.revoke();
+        while !self.lease.end() {
+            self.lease.revoke();
+        }
+        *registration = Registration::default();
+        // Relaxed: the values guard no other data.
+        self.max_absolute.store(0, Ordering::Relaxed);
+        self.is_absolute.store(false, Ordering::Relaxed);
+        self.needs_sweep.store(true, Ordering::Relaxed);
     }
 
     /// Records an update by calling `record`, which returns `false` if the lease is revoked. In
@@ -121,8 +170,7 @@ impl<M: NativeMetric> Handle<M> {
             let resolved = self.registrar.find_or_register_slot(M::KIND, name, labels, bounds);
             let Some(resolved) = resolved else { return false };
             let total_at_expiry = registration.idle.last_count();
-            *registration =
-                Registration { slot: Some(resolved.metric), idle: IdleState::default() };
+            *registration = Registration::of(resolved.slot);
             self.renew(&registration);
             // Restore the old total of a counter that is set with `absolute`, because later calls
             // add only the increase over that total.
@@ -133,6 +181,7 @@ impl<M: NativeMetric> Handle<M> {
                 slot.expect_resumed_total(total_at_expiry);
                 self.lease.add(total_at_expiry);
             }
+            self.watch(&mut registration);
         }
         registration.idle.cancel_expiry();
         self.renew(&registration);
@@ -156,17 +205,26 @@ impl<M: NativeMetric> Handle<M> {
         self.max_absolute.load(Ordering::Relaxed) > 0
     }
 
-    /// Returns `true` if the series has expired.
+    /// Returns `true` if the series has expired or was unregistered. If the handle is locked, it
+    /// returns `false` instead of blocking.
     pub(super) fn is_expired(&self) -> bool {
-        self.registration.lock().slot.is_none()
+        self.registration.try_lock().is_some_and(|registration| registration.slot.is_none())
     }
 
     /// Takes the next step toward expiry if the series has been idle for `timeout`. Called for each
-    /// snapshot. Returns `true` if the series has expired.
-    pub(super) fn advance_expiry(&self, timeout: Duration, context: &SweepContext<'_>) -> bool {
+    /// snapshot. Returns `true` if the series has expired or was unregistered.
+    pub(super) fn advance_expiry(
+        &self,
+        timeout: Option<Duration>,
+        context: &SweepContext<'_>,
+    ) -> bool {
         // Do not block, because the lock's owner may be waiting for the current snapshot.
-        let Some(mut registration) = self.registration.try_lock() else { return false };
+        let Some(mut registration) = self.registration.try_lock() else {
+            self.needs_sweep.store(true, Ordering::Relaxed);
+            return false;
+        };
         let Some(slot) = &registration.slot else { return true };
+        let Some(timeout) = timeout else { return false };
         let count = context.count_of(slot);
         let was_updated = registration.idle.update_count(count);
         match registration.idle.step(context, was_updated, |idle_time| idle_time >= timeout) {
@@ -250,6 +308,21 @@ impl Handle<Counter> {
     }
 }
 
+impl Handle<Gauge> {
+    #[inline(always)]
+    pub(super) fn change(&self, change: GaugeChange) {
+        if !self.lease.change_gauge_fast(change) {
+            self.change_slow(change);
+        }
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn change_slow(&self, change: GaugeChange) {
+        self.record_or_restore(|| self.lease.change_gauge(change));
+    }
+}
+
 impl Handle<Histogram> {
     #[inline(always)]
     pub(super) fn record_n(&self, value: f64, n: u64) {
@@ -313,4 +386,4 @@ impl Handle<FloatHistogram> {
 }
 
 /// The handle of a metric that cannot be registered. It counts the refused updates.
-pub(super) struct RefusedHandle(pub(super) Counter);
+pub(super) struct RefusedHandle(pub(super) Arc<Registrar>);

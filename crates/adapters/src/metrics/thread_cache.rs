@@ -8,8 +8,8 @@
 //! counts as a miss. Each entry also stores its recorder's ID, so that several recorders can share
 //! the table.
 
-use super::handle::Handle;
 use super::key::Key;
+use super::stripes::Stripe;
 use crate::limits::METRICS_THREAD_HANDLES;
 use crate::registrar::NativeMetric;
 use std::cell::RefCell;
@@ -34,7 +34,7 @@ pub(super) struct Table<M, K> {
 struct CachedHandle<M, K> {
     recorder_id: u64,
     key: K,
-    handle: Weak<Handle<M>>,
+    handle: Weak<Stripe<M>>,
 }
 
 /// A metric type that has a thread-local table with keys of type `K`.
@@ -64,7 +64,7 @@ thread_cached! { metrics_0_25::Key: Counter Gauge Histogram FloatHistogram }
 pub(super) fn find<M: ThreadCached<K>, K: Key>(
     recorder_id: u64,
     key: &K,
-) -> Option<Arc<Handle<M>>> {
+) -> Option<Arc<Stripe<M>>> {
     // `try_with` and `try_borrow` only fail in destructors while the thread exits.
     M::table().try_with(|table| table.try_borrow().ok()?.find(recorder_id, key)).ok().flatten()
 }
@@ -73,13 +73,13 @@ pub(super) fn find<M: ThreadCached<K>, K: Key>(
 pub(super) fn insert<M: ThreadCached<K>, K: Key>(
     recorder_id: u64,
     key: &K,
-    handle: &Arc<Handle<M>>,
+    handle: &Arc<Stripe<M>>,
 ) {
     let _ = M::table().try_with(|table| {
         let Ok(mut table) = table.try_borrow_mut() else { return };
         // Reuse the handle's own key if it is equal to `key`. The two can differ, because several
         // keys can name the same series.
-        let handle_key = K::from_any(&handle.key).filter(|handle_key| *handle_key == key);
+        let handle_key = K::from_any(&handle.0.key).filter(|handle_key| *handle_key == key);
         let key = handle_key.map_or_else(|| key.retained(), K::clone);
         let handle = Arc::downgrade(handle);
         table.insert(CachedHandle { recorder_id, key, handle });
@@ -88,7 +88,7 @@ pub(super) fn insert<M: ThreadCached<K>, K: Key>(
 
 impl<M, K: Key> Table<M, K> {
     #[inline(always)]
-    fn find(&self, recorder_id: u64, key: &K) -> Option<Arc<Handle<M>>> {
+    fn find(&self, recorder_id: u64, key: &K) -> Option<Arc<Stripe<M>>> {
         let first = first_slot(key, self.entries.len());
         let matches = |entry: &&CachedHandle<M, K>| entry.matches(recorder_id, key);
         if let Some(entry) = self.entries.get(first)?.as_ref().filter(matches) {

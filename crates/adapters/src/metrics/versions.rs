@@ -1,11 +1,13 @@
 //! Implements the traits of each supported version of `metrics`. All versions share one set of
 //! series.
 
-use super::handle::{Handle, RefusedHandle};
+use super::handle::RefusedHandle;
+use super::stripes::Stripe;
 use super::summaries;
 use super::thread_cache;
 use super::{Recorder, SeriesStore};
 use crate::registrar::Conversion;
+use tachometer_engine::adapter::GaugeChange;
 use tachometer_engine::{Counter, FloatHistogram, Gauge, Histogram, Kind};
 
 /// Implements a recorder's `describe_*` and `register_*` methods for one type of metric.
@@ -39,18 +41,18 @@ macro_rules! recorder_methods {
     };
 }
 
-/// Implements `HistogramFn` for handles that have the method `record_n`.
+/// Implements `HistogramFn` for types that have the method `record_n`, themselves or in `$field`.
 macro_rules! impl_histogram_fn {
-    ($($handle:ty),*) => { $(
+    ($($handle:ty $(=> $field:tt)?),*) => { $(
         impl api::HistogramFn for $handle {
             #[inline]
             fn record(&self, value: f64) {
-                self.record_n(value, 1);
+                self$(.$field)?.record_n(value, 1);
             }
 
             #[inline]
             fn record_many(&self, value: f64, count: usize) {
-                self.record_n(value, count as u64);
+                self$(.$field)?.record_n(value, count as u64);
             }
         }
     )* };
@@ -61,7 +63,7 @@ macro_rules! impl_refused {
     ($($trait:ident: $($method:ident($number:ty))*;)*) => { $(
         impl api::$trait for RefusedHandle {
             $(fn $method(&self, _: $number) {
-                self.0.inc();
+                self.0.refused.conflict.inc();
             })*
         }
     )* };
@@ -116,32 +118,32 @@ macro_rules! impl_version {
         // The recording methods and their callers are `#[inline]`, so that they are compiled into
         // the application instead of this library. In an application, reading a thread-local is one
         // load. A library may become part of a shared object, so there the read is a function call.
-        impl api::CounterFn for Handle<Counter> {
+        impl api::CounterFn for Stripe<Counter> {
             #[inline]
             fn increment(&self, value: u64) {
-                self.add(value);
+                self.0.add(value);
             }
 
             fn absolute(&self, value: u64) {
-                self.raise_to(value);
+                self.0.raise_to(value);
             }
         }
 
-        impl api::GaugeFn for Handle<Gauge> {
+        impl api::GaugeFn for Stripe<Gauge> {
             fn increment(&self, value: f64) {
-                self.lease.gauge().add(value);
+                self.0.change(GaugeChange::Add(value));
             }
 
             fn decrement(&self, value: f64) {
-                self.lease.gauge().add(-value);
+                self.0.change(GaugeChange::Add(-value));
             }
 
             fn set(&self, value: f64) {
-                self.lease.gauge().set(value);
+                self.0.change(GaugeChange::Set(value.to_bits()));
             }
         }
 
-        impl_histogram_fn!(Handle<Histogram>, Handle<FloatHistogram>, summaries::Handle);
+        impl_histogram_fn!(Stripe<Histogram> => 0, Stripe<FloatHistogram> => 0, summaries::Handle);
 
         impl_refused! {
             CounterFn: increment(u64) absolute(u64);

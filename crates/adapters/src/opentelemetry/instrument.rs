@@ -1,8 +1,11 @@
 //! Synchronous instruments, which find the series for the attributes of each update.
 
 use super::record::Record;
-use crate::cache::{Cache, HASHER};
+use crate::cache::HASHER;
 use crate::registrar::{Conversion, NativeMetric, Registrar, ResolvedSeries};
+#[cfg(feature = "opentelemetry-bound")]
+use crate::series_cache::EndFlag;
+use crate::series_cache::SeriesCache;
 use opentelemetry::KeyValue;
 #[cfg(feature = "opentelemetry-bound")]
 use opentelemetry::metrics::BoundSyncInstrument;
@@ -13,24 +16,25 @@ use std::sync::Arc;
 
 /// One instrument, with a cache that maps attributes to its series. `M` is the metric type, and `F`
 /// is the `Record` implementation that records a value in it.
+#[derive(Clone)]
 pub(super) struct Instrument<M, F> {
     registrar: Arc<Registrar>,
     name: Cow<'static, str>,
     /// How values in the instrument's unit are converted to integers. `None` unless the instrument
     /// was built with a unit of time or size.
     conversion: Option<Conversion>,
-    series: Cache<Arc<[KeyValue]>, Arc<ResolvedSeries<M>>>,
+    series: SeriesCache<Arc<[KeyValue]>, Arc<ResolvedSeries<M>>>,
     record: F,
 }
 
-impl<M: NativeMetric, F> Instrument<M, F> {
+impl<M: NativeMetric + Send + Sync, F> Instrument<M, F> {
     pub(super) fn new(
         registrar: Arc<Registrar>,
         name: Cow<'static, str>,
         conversion: Option<Conversion>,
         record: F,
     ) -> Self {
-        Instrument { registrar, name, conversion, series: Cache::new(), record }
+        Instrument { registrar, name, conversion, series: SeriesCache::new(), record }
     }
 
     /// Applies `read` to the series of `attributes`, which is created if it is new. Returns `None`
@@ -54,7 +58,8 @@ impl<M: NativeMetric, F> Instrument<M, F> {
             }
             let key =
                 self.registrar.may_cache(&resolved, self.series.len()).then(|| attributes.into());
-            Some((Arc::new(resolved), key))
+            let slots = vec![resolved.slot.clone()];
+            Some((Arc::new(resolved), key, slots))
         };
         let hash = HASHER.hash_one(attributes);
         let is_key = |key: &Arc<[KeyValue]>| **key == *attributes;
@@ -80,11 +85,11 @@ where
 
     #[cfg(feature = "opentelemetry-bound")]
     fn bind(&self, attributes: &[KeyValue]) -> Box<dyn BoundSyncInstrument<T> + Send + Sync> {
-        let registrar = self.registrar.clone();
-        match self.with_series(attributes, ResolvedSeries::clone) {
-            Some(resolved) => Box::new(Bound { resolved, registrar, record: self.record }),
-            None => Box::new(ConflictingBound(registrar)),
-        }
+        let Some(resolved) = self.with_series(attributes, ResolvedSeries::clone) else {
+            return Box::new(ConflictingBound(self.registrar.clone()));
+        };
+        let ended = EndFlag::of(&resolved.slot);
+        Box::new(Bound { resolved, ended, instrument: self.clone(), attributes: attributes.into() })
     }
 }
 
@@ -92,14 +97,37 @@ where
 #[cfg(feature = "opentelemetry-bound")]
 struct Bound<M, F> {
     resolved: ResolvedSeries<M>,
-    registrar: Arc<Registrar>,
-    record: F,
+    /// Once this is set, each update looks the series up.
+    ended: EndFlag,
+    instrument: Instrument<M, F>,
+    attributes: Box<[KeyValue]>,
 }
 
 #[cfg(feature = "opentelemetry-bound")]
-impl<M: Send + Sync, T, F: Record<M, T>> BoundSyncInstrument<T> for Bound<M, F> {
+impl<M, F> Bound<M, F> {
+    #[cold]
+    #[inline(never)]
+    fn measure_unbound<T>(&self, value: T)
+    where
+        Instrument<M, F>: SyncInstrument<T>,
+    {
+        self.instrument.measure(value, &self.attributes);
+    }
+}
+
+#[cfg(feature = "opentelemetry-bound")]
+impl<M, T, F> BoundSyncInstrument<T> for Bound<M, F>
+where
+    M: NativeMetric + Clone + Send + Sync,
+    T: Copy,
+    F: Record<M, T>,
+{
     fn measure(&self, value: T) {
-        self.record.record(&self.resolved, value, &self.registrar.refused);
+        if self.ended.is_set() {
+            return self.measure_unbound(value);
+        }
+        let Instrument { record, registrar, .. } = &self.instrument;
+        record.record(&self.resolved, value, &registrar.refused);
     }
 }
 

@@ -24,6 +24,7 @@ mod tower;
 mod trace;
 mod tracing;
 mod tracing_layers;
+mod unregistering;
 
 use test_support::counting::CountingAllocator;
 
