@@ -69,8 +69,9 @@ mod open_spans;
 mod span_state;
 
 use super::TraceContext;
-use super::cache::{Cache, HASHER};
+use super::cache::HASHER;
 use super::registrar::{Conversion, Registrar};
+use super::series_cache::{EndFlag, SeriesCache};
 use open_spans::{OpenSpans, Place};
 use span_state::{FieldVisitor, SpanKey, SpanState};
 use std::fmt;
@@ -78,7 +79,7 @@ use std::hash::BuildHasher as _;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
-use tachometer_engine::adapter::TimerInstant;
+use tachometer_engine::adapter::{TimerInstant, register_slot};
 use tachometer_engine::{Counter, Error, Histogram, Kind, Registry};
 use tracing_core::dispatcher::WeakDispatch;
 use tracing_core::field::{Field, Visit};
@@ -208,8 +209,10 @@ impl Builder {
         let mut counters_by_level = Vec::new();
         if !self.targets {
             for level in LEVELS {
-                counters_by_level
-                    .push(registry.metric(EVENTS_METRIC, help).label("level", level).counter()?);
+                let metric = registry.metric(EVENTS_METRIC, help).label("level", level);
+                let slot = register_slot(metric, Kind::Counter)?;
+                let ended = EndFlag::of(&slot);
+                counters_by_level.push((slot.into_handle().expect("it is a counter"), ended));
             }
         }
         Ok(MetricsLayer {
@@ -217,8 +220,8 @@ impl Builder {
             dispatch: OnceLock::new(),
             counters_by_level,
             open_spans: OpenSpans::new(),
-            spans: Cache::new(),
-            events: Cache::new(),
+            spans: SeriesCache::new(),
+            events: SeriesCache::new(),
             registrar,
         })
     }
@@ -230,10 +233,10 @@ pub struct MetricsLayer {
     /// The subscriber that the layer is a part of.
     dispatch: OnceLock<WeakDispatch>,
     /// A counter for each of [`LEVELS`]; empty if events are counted by target.
-    counters_by_level: Vec<Counter>,
+    counters_by_level: Vec<(Counter, EndFlag)>,
     open_spans: OpenSpans<SpanState>,
-    spans: Cache<Arc<SpanKey>, Durations>,
-    events: Cache<(Level, Arc<str>), Counter>,
+    spans: SeriesCache<Arc<SpanKey>, Durations>,
+    events: SeriesCache<(Level, Arc<str>), Counter>,
     registrar: Registrar,
 }
 
@@ -312,9 +315,10 @@ impl MetricsLayer {
                 None
             };
             let key = self.registrar.may_cache(&total, self.spans.len()).then(|| state.key.clone());
+            let slots = busy.iter().chain([&total]).map(|series| series.slot.clone()).collect();
             let durations =
                 Durations { total: total.metric, busy: busy.map(|resolved| resolved.metric) };
-            Some((durations, key.map(Arc::new)))
+            Some((durations, key.map(Arc::new), slots))
         };
         let is_key = |key: &Arc<SpanKey>| **key == state.key;
         let hash = HASHER.hash_one(&state.key);
@@ -362,7 +366,7 @@ impl MetricsLayer {
             let resolved =
                 self.registrar.find_or_register::<Counter>(EVENTS_METRIC, labels.into_iter())?;
             let may_cache = self.registrar.may_cache(&resolved, self.events.len());
-            Some((resolved.metric, may_cache.then(|| (level, target.into()))))
+            Some((resolved.metric, may_cache.then(|| (level, target.into())), vec![resolved.slot]))
         };
         let is_key = |key: &(Level, Arc<str>)| key.0 == level && *key.1 == *target;
         let hash = HASHER.hash_one((level, target));
@@ -439,8 +443,8 @@ impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for MetricsLayer {
 
     fn on_event(&self, event: &Event<'_>, _: Context<'_, S>) {
         let (level, target) = (*event.metadata().level(), event.metadata().target());
-        if let Some(counter) = self.counters_by_level.get(level_index(level)) {
-            return counter.inc();
+        if let Some((counter, ended)) = self.counters_by_level.get(level_index(level)) {
+            return if ended.is_set() { self.count_by_target(level, "") } else { counter.inc() };
         }
         let mut visitor = LogTargetVisitor { layer: self, level, is_counted: false };
         if target == "log" {
