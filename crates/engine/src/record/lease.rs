@@ -5,7 +5,6 @@
 
 use super::current_trace::TraceIds;
 use super::float::cells::{ExactBuckets, Observation};
-use super::gauge::GaugeRef;
 use super::target::Change;
 use crate::registry::SlotGuard;
 use crate::registry::allocation::Place;
@@ -14,7 +13,6 @@ use tachometer_kernel::lease;
 use tachometer_kernel::record::{
     Access, FastAccess, GaugeChange, TracedValue, Update, try_add_leased,
 };
-use tachometer_kernel::slots::SINK;
 use tachometer_model::definition::DefinitionExt as _;
 
 /// Access to a storage slot that can be reclaimed while handles still refer to it.
@@ -95,12 +93,6 @@ impl Lease {
     /// Changes a gauge. Returns `false` without an effect if the lease has ended.
     pub fn change_gauge(&self, change: GaugeChange) -> bool {
         self.apply(|slot| Update::Gauge { slot, change })
-    }
-
-    /// Returns the slot as a gauge. Use this only with a lease that is never revoked.
-    #[inline(always)]
-    pub fn gauge(&self) -> GaugeRef<'_> {
-        GaugeRef { slot: self.0.claim().unwrap_or(SINK as u32), handle: None }
     }
 
     fn apply(&self, update: impl FnOnce(u32) -> Update) -> bool {
