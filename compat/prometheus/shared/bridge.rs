@@ -8,8 +8,10 @@ use super::registry::{RegisteredCollector, Target};
 use crate::Registry;
 use crate::proto::{Metric, MetricFamily, MetricType};
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Once};
 use tachometer_engine::adapter::{add_named_collector, attached, when_running};
+use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_engine::external::{CollectedFamily, CollectedValue, Publisher};
 use tachometer_engine::standalone::{Busy, Description, Inclusion};
 
@@ -64,6 +66,8 @@ impl Registry {
     ///   buckets is read like a custom collector, and converted to those buckets.
     /// - An untyped metric of a custom collector becomes a gauge. If the collector blocks, the log
     ///   and health name its first metric.
+    /// - A custom collector runs outside any async runtime, and its timestamps are left out. Its
+    ///   first panic and its first timestamp are logged with its name.
     /// - If a custom collector is unregistered and registered again, its series count as new ones,
     ///   because the engine cannot tell whether it reads the same totals as before. A series that
     ///   it omits from up to 240 snapshots continues, unless its value has fallen.
@@ -145,18 +149,51 @@ impl Export {
         let decoration = decoration.clone();
         let shared_publisher = Arc::new(Publisher::new(target));
         let publisher = shared_publisher.clone();
+        let panicked = Warning::new(&name, PANIC_ADVICE);
+        let has_timestamps = Warning::new(&name, TIMESTAMP_ADVICE);
         let callback = add_named_collector(target, &name, move || {
             let families = catch_unwind(AssertUnwindSafe(|| collector.collect()));
             let families = families.unwrap_or_else(|panic| {
                 // The values are unknown, so leave the series out until the collector succeeds.
                 publisher.interrupt();
+                panicked.log_once();
                 // Propagate the panic so that the engine counts it.
                 resume_unwind(panic)
             });
+            if families.iter().flat_map(MetricFamily::get_metric).any(|it| it.timestamp_ms() != 0) {
+                has_timestamps.log_once();
+            }
             let families = families.into_iter().map(|family| collected_family(family, &decoration));
             publisher.publish(&families.collect::<Vec<_>>());
         });
         Export::Custom(callback, shared_publisher)
+    }
+}
+
+const PANIC_ADVICE: &str = "panicked, so snapshots lack its series. tachometer calls it outside any \
+    async runtime: if it uses tokio's `Handle::current()`, store the handle when the collector is \
+    created, or pass its name to `Registry::exclude_from_snapshots`";
+const TIMESTAMP_ADVICE: &str = "sets timestamps, which only `gather` keeps: a snapshot gives its \
+    values the snapshot's own time. If their age matters, export it as a gauge";
+
+/// A warning about one custom collector.
+struct Warning {
+    collector: String,
+    advice: &'static str,
+    /// Relaxed: it guards no other data.
+    is_logged: AtomicBool,
+}
+
+impl Warning {
+    fn new(collector: &str, advice: &'static str) -> Warning {
+        Warning { collector: collector.to_owned(), advice, is_logged: AtomicBool::new(false) }
+    }
+
+    fn log_once(&self) {
+        if !self.is_logged.swap(true, Ordering::Relaxed) {
+            let Warning { collector, advice, .. } = self;
+            log_message(Level::Warn, format_args!("the collector of {collector:?} {advice}"));
+        }
     }
 }
 

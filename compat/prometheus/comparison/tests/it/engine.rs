@@ -115,6 +115,33 @@ fn a_custom_collector_appears_even_if_another_one_panics() {
 }
 
 #[test]
+fn a_collector_that_panics_or_sets_timestamps_is_named_once_with_advice() {
+    fn stamped() -> Vec<MetricFamily> {
+        let mut families = summary();
+        families[0].mut_metric()[0].set_timestamp_ms(1_000);
+        families
+    }
+    let log = test_support::process::isolated_stderr(|| {
+        let (registry, engine) = included_registry();
+        let custom =
+            |name, collect| Box::new(Custom(opts!(name, "Help.").describe().unwrap(), collect));
+        registry.register(custom("pause", stamped)).unwrap();
+        registry.register(custom("tasks", || panic!("there is no reactor running"))).unwrap();
+        registry.register(custom("quiet", Vec::new)).unwrap();
+        for _ in 0..3 {
+            assert_has_lines(&scrape(&engine), &["pause_count 3"]);
+        }
+    });
+    let Some(log) = log else { return };
+    let count = |words: [&str; 2]| {
+        log.lines().filter(|line| words.iter().all(|word| line.contains(word))).count()
+    };
+    assert_eq!(count(["pause", "timestamps"]), 1, "{log}");
+    assert_eq!(count(["tasks", "Handle::current"]), 1, "{log}");
+    assert!(!log.contains("quiet"), "{log}");
+}
+
+#[test]
 fn values_that_are_observed_while_an_engine_runs_have_precise_quantiles() {
     let (registry, target) = (Registry::new(), tachometer_engine::Registry::new());
     registry.include_in(&target);
