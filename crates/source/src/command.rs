@@ -3,6 +3,8 @@
 #[cfg(unix)]
 #[allow(unsafe_code)]
 mod child;
+#[cfg(unix)]
+mod descendants;
 mod kill_switch;
 #[cfg(unix)]
 mod orphans;
@@ -41,8 +43,9 @@ fn run_to_exit(_: &mut CommandSource, _: Duration, _: Option<&str>) -> Result<()
 ///
 /// If the program times out or exceeds the byte limit, its whole process group is killed. So it is
 /// if the source is removed, or its [`Sources`](super::Sources) or engine is shut down, during a
-/// poll. Processes that have left the group, or that outlive a complete poll, keep running. If the
-/// application inherits them, as process 1 of a container does, a later poll reaps them.
+/// poll. On Linux, so are the groups that its processes have started, as `su` and `timeout` do.
+/// Daemons, and processes that outlive a complete poll, keep running. If the application inherits
+/// them, as process 1 of a container does, a later poll reaps those in the program's session.
 ///
 /// If the program exits with an error, the poll fails regardless of its output, and the error
 /// message includes the last line of its standard error.

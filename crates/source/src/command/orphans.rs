@@ -6,9 +6,10 @@
 //! such as `timeout` leave theirs.
 //!
 //! The system does not reuse the ID of a session while any member is unreaped. A session is therefore
-//! searched only while such a member is our child.
+//! searched only while such a member is our child, or while its killed members are being reaped.
 
 use super::child::{State, group_of, session_of, state_of};
+use super::descendants::process_ids;
 use rustix::process::{Pid, WaitOptions, waitpid};
 use tachometer_support::sync::Mutex;
 
@@ -30,7 +31,7 @@ pub(super) struct Orphans(Vec<Orphan>);
 #[derive(Debug)]
 struct Orphan {
     id: Pid,
-    /// The process with which its run began.
+    /// The process with which its session began.
     leader: Pid,
 }
 
@@ -54,8 +55,8 @@ impl Orphans {
     }
 
     /// Reaps the known orphans that have exited, and finds new ones, including those of the run of
-    /// `leader`, which must not have been reaped.
-    pub(super) fn reap(&mut self, leader: Pid) {
+    /// `leader`, which must not have been reaped, and those in the sessions that were just killed.
+    pub(super) fn reap(&mut self, leader: Pid, killed_sessions: &[Pid]) {
         self.0.append(&mut ABANDONED.lock());
         // A process that has left its session no longer keeps that session's ID from being reused.
         self.0.retain(|&Orphan { id, leader }| {
@@ -65,7 +66,7 @@ impl Orphans {
         let ids = self.0.iter().map(|orphan| orphan.id);
         let exited: Vec<Pid> = ids.filter(|&id| state_of(id) == State::Exited).collect();
         if inherits_orphans() {
-            self.search(leader);
+            self.search(leader, killed_sessions);
         }
         for &id in &exited {
             let _ = waitpid(Some(id), WaitOptions::NOHANG);
@@ -73,23 +74,22 @@ impl Orphans {
         self.0.retain(|orphan| !exited.contains(&orphan.id));
     }
 
-    /// Returns `true` if an orphan has exited, or is about to because it is in `killed_group`.
-    pub(super) fn any_is_ending(&self, killed_group: Option<Pid>) -> bool {
+    /// Returns `true` if an orphan has exited, or is about to because its group was killed.
+    pub(super) fn any_is_ending(&self, killed_groups: &[Pid]) -> bool {
         self.0.iter().any(|orphan| {
-            let is_killed = killed_group.is_some() && group_of(orphan.id) == killed_group;
+            let is_killed = group_of(orphan.id).is_some_and(|group| killed_groups.contains(&group));
             is_killed || state_of(orphan.id) == State::Exited
         })
     }
 
-    /// Adds our children that are in the session of `current_leader` or of a known orphan.
-    fn search(&mut self, current_leader: Pid) {
-        let Ok(entries) = std::fs::read_dir("/proc") else { return };
-        for entry in entries.flatten() {
-            let number = entry.file_name().to_str().and_then(|name| name.parse().ok());
-            let Some(id) = number.and_then(Pid::from_raw) else { continue };
+    /// Adds our children that are in the session of `current_leader` or of a known orphan, or in
+    /// one of `killed_sessions`.
+    fn search(&mut self, current_leader: Pid, killed_sessions: &[Pid]) {
+        for id in process_ids() {
             let Some(leader) = session_of(id) else { continue };
-            let is_from_command =
-                leader == current_leader || self.0.iter().any(|orphan| orphan.leader == leader);
+            let is_from_command = leader == current_leader
+                || killed_sessions.contains(&leader)
+                || self.0.iter().any(|orphan| orphan.leader == leader);
             if is_from_command
                 && id != current_leader
                 && self.0.iter().all(|orphan| orphan.id != id)

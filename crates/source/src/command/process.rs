@@ -1,7 +1,8 @@
 //! Runs a program in its own process group, within a timeout and a limit on its output.
 
 use super::CommandSource;
-use super::child::{Child, State, state_of};
+use super::child::{Child, State, session_of, state_of};
+use super::descendants::stop_groups;
 use super::kill_switch::Running;
 use super::orphans::{Orphans, inherits_orphans};
 use crate::{PollLimits, SourceError};
@@ -28,8 +29,8 @@ pub(super) fn run(
         std::thread::sleep(WAIT_INTERVAL);
     }
     // A source may leave work in the background, such as refreshing a cache for its next poll.
-    let kills_group = output.is_err();
-    let status = end(child, kills_group, &mut command.orphans);
+    let kill = if output.is_err() { Kill::Descendants } else { Kill::Nothing };
+    let status = end(child, kill, &mut command.orphans);
     let (stdout, stderr_tail) = output?;
     check_status(status, &stderr_tail)?;
     Ok(stdout)
@@ -46,8 +47,8 @@ pub(super) fn run_to_exit(
     let mut child = spawn(command)?;
     let drained = drain_until_exit(&mut child, expected_text, &watch);
     // Otherwise the processes that each run leaves behind would pile up.
-    let kills_group = true;
-    let status = end(child, kills_group, &mut command.orphans);
+    let kill = if drained.is_err() { Kill::Descendants } else { Kill::Group };
+    let status = end(child, kill, &mut command.orphans);
     let (lacks_text, stderr_tail) = drained?;
     check_status(status, &stderr_tail)?;
     if lacks_text {
@@ -91,20 +92,37 @@ fn spawn(command: &CommandSource) -> Result<Child, SourceError> {
     })
 }
 
-/// Reaps the child and what it has left to this process. Unless `kills_group` is set, the child must
+/// What is killed at the end of a run.
+#[derive(Clone, Copy)]
+enum Kill {
+    Nothing,
+    /// The command's process group.
+    Group,
+    /// That group, and the groups that its processes have started.
+    Descendants,
+}
+
+/// Reaps the child and what it has left to this process. With [`Kill::Nothing`], the child must
 /// have exited.
-fn end(mut child: Child, kills_group: bool, orphans: &mut Orphans) -> io::Result<ExitStatus> {
+fn end(mut child: Child, kill: Kill, orphans: &mut Orphans) -> io::Result<ExitStatus> {
     // Until the child is reaped, its ID, which is also that of its group, cannot be reused.
     if state_of(child.id) != State::NotOurChild {
-        let killed_group = kills_group.then_some(child.id);
-        if kills_group {
-            let _ = kill_process_group(child.id, Signal::KILL);
+        let killed_groups = match kill {
+            Kill::Nothing => Vec::new(),
+            Kill::Group => vec![child.id],
+            Kill::Descendants => stop_groups(child.id),
+        };
+        let mut sessions = killed_groups.clone();
+        sessions.retain(|&leader| session_of(leader) == Some(leader));
+        // Children first: a stopped group whose parent dies is woken by the system.
+        for &group in killed_groups.iter().rev() {
+            let _ = kill_process_group(group, Signal::KILL);
         }
         // A process in uninterruptible sleep does not die at once, so the wait needs a limit.
         for _ in 0..MAX_EXIT_CHECKS {
             let was_running = child.is_running();
-            orphans.reap(child.id);
-            if !was_running && !orphans.any_is_ending(killed_group) {
+            orphans.reap(child.id, &sessions);
+            if !was_running && !orphans.any_is_ending(&killed_groups) {
                 break;
             }
             std::thread::sleep(WAIT_INTERVAL);

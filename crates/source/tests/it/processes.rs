@@ -95,6 +95,39 @@ fn killed_processes_are_reaped() {
     });
 }
 
+/// `su -c` starts its command in a new session and waits for it, as `setsid -w` does.
+#[test]
+fn a_timeout_also_ends_the_groups_and_sessions_that_a_command_has_started() {
+    as_process_1(|left| {
+        let timeout = Duration::from_millis(200);
+        for text in [
+            "exec setsid -w sleep 20",
+            "setsid -w sh -c 'sleep 20 | cat'; true",
+            "timeout 20 sleep 20; true",
+            "exec setsid -w timeout 20 setsid -w sh -c 'sleep 20 & wait'",
+        ] {
+            let mut command = script(text);
+            let error = SourceError::TimedOut { limit: timeout };
+            assert_eq!(run_command(&mut command, timeout, None).unwrap_err(), error);
+            assert_eq!(left(), 0, "{text}");
+            assert_eq!(command.poll(&limits(timeout)).unwrap_err(), error);
+            assert_eq!(left(), 0, "{text}");
+        }
+    });
+}
+
+#[test]
+fn a_stopped_command_ends_its_sessions_in_a_process_that_inherits_no_orphans() {
+    let (switch, file) = (KillSwitch::default(), new_file("session"));
+    let mut command = script(&format!("exec setsid -w sh -c 'echo $$ >{file:?}; exec sleep 600'"));
+    std::thread::scope(|scope| {
+        scope.spawn(|| switch.control(|| run_command(&mut command, NEVER, None)));
+        let id = take_id(&file);
+        KillSwitch::trip([&switch]);
+        wait_until("it has ended", || status(id).is_none_or(|(is_zombie, _)| is_zombie));
+    });
+}
+
 #[test]
 fn a_process_that_outlives_its_run_is_reaped_by_a_later_one() {
     as_process_1(|left| {
