@@ -18,6 +18,9 @@ use tachometer_support::input::{read_file, text::utf8};
 use crate::limits::MAX_PEM_BYTES;
 
 /// Returns the cryptography provider that all connections use.
+// rustls 0.23.48 deprecates this provider for its lack of post-quantum algorithms. The one that has
+// them, aws-lc-rs, is a far larger build. `expect` would warn with earlier versions.
+#[allow(deprecated)]
 pub fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }
