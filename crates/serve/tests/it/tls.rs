@@ -48,6 +48,7 @@ type TlsClient = rustls::StreamOwned<rustls::ClientConnection, TcpStream>;
 fn connect(fixture: &Fixture) -> TlsClient {
     let mut roots = rustls::RootCertStore::empty();
     roots.add(CertificateDer::from_pem_file(&fixture.certificate).unwrap()).unwrap();
+    #[allow(deprecated, reason = "from rustls 0.23.48 on; the library uses this provider too")]
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let config = rustls::ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()

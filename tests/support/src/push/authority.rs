@@ -106,6 +106,7 @@ pub fn server_config(
     let chain = CertificateDer::pem_file_iter(&identity.certificate).unwrap();
     let chain = chain.collect::<Result<_, _>>().unwrap();
     let key = PrivateKeyDer::from_pem_file(&identity.key).unwrap();
+    #[allow(deprecated, reason = "from rustls 0.23.48 on; the library uses this provider too")]
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let builder = ServerConfig::builder_with_provider(provider);
     let builder = builder.with_protocol_versions(versions).unwrap();
