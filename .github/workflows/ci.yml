@@ -27,6 +27,7 @@ jobs:
           - { name: tests on ARM, run: cargo test --workspace --all-features, system: ubuntu-24.04-arm }
           - { name: documentation and API, run: ./check docs api alpha }
           - { name: features, run: ./check features }
+          - { name: lowest versions, run: ./check lowest }
           - { name: packages, run: ./check packages }
           - { name: models, run: ./check madsim models stress }
           # The test suite uses Linux's system calls, so these run a cluster instead.

@@ -35,6 +35,19 @@ jobs:
           name: findings-${{ matrix.name }}
           path: fuzz/artifacts
 
+  # What a new project gets: the newest release of each dependency, on the newest compiler.
+  newest:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    env:
+      RUSTUP_TOOLCHAIN: stable
+      CARGO_RESOLVER_INCOMPATIBLE_RUST_VERSIONS: allow
+    steps:
+      - uses: actions/checkout@v4
+      - run: rustup toolchain install --profile minimal stable
+      - run: ./check newest
+      - run: cargo update && cargo test --workspace --all-features
+
   # Miri selects the portable back end. It is too slow for the tests, so it runs the program of `./check portable`.
   miri:
     runs-on: ubuntu-24.04
