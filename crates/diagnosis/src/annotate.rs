@@ -1,5 +1,5 @@
-//! Attaches a [`Diagnosis`] to the alerts of a cluster. The dashboard, the health report, `tacho top` and
-//! notifications all read these annotations, so they agree with each other.
+//! Attaches a [`Diagnosis`] to the alerts of a cluster. The dashboard, the health report,
+//! `tacho top` and notifications all read these annotations, so they agree with each other.
 
 use crate::checks::chain::ChainFindings;
 use crate::checks::group::GroupFindings;
@@ -77,12 +77,14 @@ fn is_of_process(alert: &Labels) -> bool {
     matches!(topic_of(alert), Some(Topic::Process | Topic::NodeProcess))
 }
 
-/// Returns the `instance` label of the process that an alert is about. It is empty for this process.
+/// Returns the `instance` label of the process that an alert is about. It is empty for this
+/// process.
 fn process_of(alert: &Labels) -> Option<&str> {
     alert.get("instance").or(alert.get("source")).or(is_of_process(alert).then_some(""))
 }
 
-/// Returns the process that an alert is about, or a lost one for an alert about all nodes.
+/// Returns the process that an alert is about. For an alert about a whole group or cluster, returns
+/// one of its absent processes.
 fn process_for<'a>(evidence: &'a Evidence, alert: &Labels) -> Option<&'a Process> {
     if topic_of(alert) == Some(Topic::Roster) {
         let group: Vec<String> = roster::values(alert, &evidence.roster.group_labels);
@@ -97,13 +99,14 @@ fn process_for<'a>(evidence: &'a Evidence, alert: &Labels) -> Option<&'a Process
     evidence.processes.get(evidence.processes_at(instance, cluster).first()?)
 }
 
-/// Changes the annotations of the active `alerts`. Each item has an alert's labels first.
+/// Adds a diagnosis to the annotations of the active `alerts`. Each item holds an alert's labels
+/// and its annotations.
 pub(crate) fn annotate(
     mut alerts: Vec<(&Labels, &mut Labels)>,
     reader: &mut Reader,
     reading: &mut Reading<'_>,
 ) -> Result<(), QueryError> {
-    // The alerts of one rule are adjacent.
+    // The alerts of one rule are adjacent, so remembering the last rule saves most lookups.
     let mut last_rule = ("", false);
     alerts.retain(|(alert, _)| {
         if last_rule.0 != name_of(alert) {
@@ -153,8 +156,9 @@ pub(crate) fn annotate(
     Ok(())
 }
 
-/// Adds to a description why there is no diagnosis. One with the cause `unknown` would make unrelated
-/// alerts one fault, and so hold their notifications back.
+/// Returns the annotations with the `error` of the diagnosis appended to the description. The error
+/// is not stated as a diagnosis with the cause `unknown`, because unrelated alerts would then count
+/// as one fault, and their notifications would be held back.
 fn with_error(annotations: &Labels, error: &QueryError) -> Labels {
     let own = without_error(annotations.get("description").unwrap_or_default());
     let description = format!("{own}{FAILED}{error}");
@@ -162,9 +166,10 @@ fn with_error(annotations: &Labels, error: &QueryError) -> Labels {
     Labels::new(others.chain([("description", &*description)]))
 }
 
-/// An alert keeps its description for as long as its rule is not evaluated again.
+/// Removes the error that [`with_error`] appended earlier. An alert keeps its description until its
+/// rule is evaluated again.
 fn without_error(description: &str) -> &str {
-    // This search is many times faster than the one for the position.
+    // `contains` is many times faster than `split_once`, and there is usually no error.
     if !description.contains(FAILED) {
         return description;
     }
@@ -174,7 +179,7 @@ fn without_error(description: &str) -> &str {
 /// A finding as the annotations of an alert, which many alerts can share.
 #[derive(Clone)]
 struct Explanation {
-    /// The sentence is first. An empty value removes an annotation.
+    /// The annotations, starting with the sentence. An empty value removes an annotation.
     annotations: Vec<SharedLabel>,
     /// The cause, if the alert's description is that of a bundle, and may have to be corrected.
     cause: Option<FaultCause>,
@@ -225,7 +230,8 @@ fn diagnose(evidence: &Evidence, alerts: &[&Labels]) -> HashMap<Labels, Finding>
     let mut explained = Vec::new();
     for &alert in alerts {
         let process = LazyCell::new(|| process_for(evidence, alert));
-        // An alert with the labels of a process alone also matches a replica that has no others.
+        // Decide whether the alert is about a replica or a process. `replica_of` alone cannot tell:
+        // the labels of a process also match a replica that has no further labels.
         let is_of_lost = topic_of(alert) == Some(Topic::Roster) && process.is_some();
         let is_of_replica = is_of_nodes(alert) && !is_of_process(alert) && !is_of_lost;
         let finding = match evidence.replica_of(alert).filter(|_| is_of_replica) {
@@ -242,7 +248,7 @@ fn diagnose(evidence: &Evidence, alerts: &[&Labels]) -> HashMap<Labels, Finding>
         };
         explained.extend(finding.map(|finding| (alert, finding)));
     }
-    // The nodes that have no alert of their own show whether a problem is one of all nodes.
+    // Judge the nodes without alerts too, so that `merge` can see whether all nodes have one fault.
     let others =
         evidence.replicas.iter().filter(|it| it.chain.is_none() && groups[it.group].is_none());
     let mut own: Vec<_> = others.filter_map(|it| node::of_replica(evidence, it)).collect();
@@ -254,11 +260,13 @@ fn diagnose(evidence: &Evidence, alerts: &[&Labels]) -> HashMap<Labels, Finding>
     let shown = merge(evidence, &mut all);
     let mut second = HashMap::new();
     let merged = explained.iter().map(|(alert, finding)| {
-        // An alert about a peer can outlast the evidence in its own group, but not that in others.
+        // An alert about a peer can outlast the evidence in its own group. If it is undecided
+        // there, use what other groups show about that peer.
         let of_peer = peer_of(evidence, alert).filter(|_| finding.strength == Strength::Undecided);
         let of_peer = of_peer.and_then(|peer| shown.get(&Subject::Node(peer.key)));
         let mut merged = of_peer.unwrap_or(&shown[&finding.subject()]);
-        // A node's disk does not explain the state machine of another group, nor the reverse.
+        // Keep a node's two storage faults apart: a slow disk in one group does not explain a slow
+        // state machine in another, nor the reverse.
         let is_of_storage = |it: &Finding| {
             it.strength >= Strength::Slow && [DISK, STATE_MACHINE].contains(&it.cause)
         };

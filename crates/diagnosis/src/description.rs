@@ -1,19 +1,21 @@
-//! Keeps the stage that the description of slow writes names from pointing elsewhere than the diagnosis.
+//! Corrects the description of slow writes where the stage that it names contradicts the diagnosis.
 //!
-//! This edits finished text, because the stage exists nowhere else. The released `declare::Alert::description`
-//! is a template, which must also work in Prometheus. It finds the stage with a query of its own, before the
-//! cause is known, and returns only text. A label with the stage would restart the alert whenever the stage
-//! changes, and a further annotation would appear in rule files and notifications.
+//! This edits finished text, because the stage exists nowhere else. The released
+//! `declare::Alert::description` is a template, which must also work in Prometheus. It finds the
+//! stage with a query of its own, before the cause is known, and returns only text. A label with
+//! the stage would restart the alert whenever the stage changes, and a further annotation would
+//! appear in rule files and notifications.
 
 use crate::finding::cause::{DISK, FaultCause, NETWORK, STATE_MACHINE};
 
 /// Precedes the name of a stage at the end of the descriptions of slow writes.
 const SLOWEST_STAGE: &str = " The slowest writes spent the most time in ";
 
-/// Returns a `description` that agrees with `cause`, or `None` if it already does. It may be the result for an
-/// earlier cause, because an alert keeps its description until its rule is evaluated again.
+/// Returns `description` changed to agree with `cause`, or `None` if it already does. The input may
+/// have been changed for an earlier cause, because an alert keeps its description until its rule is
+/// evaluated again.
 pub(crate) fn reconciled(description: &str, cause: FaultCause) -> Option<String> {
-    // This search is many times faster than the one for the position.
+    // `contains` is many times faster than `split_once`, and most descriptions name no stage.
     if !description.contains(SLOWEST_STAGE) {
         return None;
     }

@@ -1,14 +1,15 @@
-//! Chooses the groups to diagnose when many have alerts, so that one cause costs as one.
+//! Chooses the groups to diagnose when many have alerts, so that a fault that hits many groups
+//! costs little more to diagnose than a fault in one.
 //!
-//! Groups are *alike* if they have the same alerts, from the same nodes and about the same peers. A few
-//! examples of each set of alike groups are diagnosed. If those agree, the others get their diagnosis. A group with
-//! a second fault has another alert, and so is its own example.
+//! Groups are *alike* if they have the same alerts, from the same nodes and about the same peers. A
+//! few examples of each set of alike groups are diagnosed. If those agree, the others get their
+//! diagnosis. A group with a second fault has another alert, and so is its own example.
 
 use foldhash::fast::RandomState;
 use std::collections::HashMap;
 use tachometer_query::{Labels, SharedLabel};
 
-/// The most groups with alerts that are all diagnosed.
+/// If at most this many groups have alerts, all of them are diagnosed.
 const FEW_GROUPS: usize = 24;
 /// The number of examples of each set of alike groups.
 const EXAMPLES: usize = 3;
@@ -16,13 +17,14 @@ const EXAMPLES: usize = 3;
 /// An alert among those of many groups.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct AlertClass {
-    /// The same for the corresponding alerts of groups that are alike.
+    /// A key that is equal for the corresponding alerts of groups that are alike.
     pub kind: (usize, u64),
     pub is_example: bool,
 }
 
-/// Returns the class of each of the `alerts`, unless they are few. The label `divider` tells their groups
-/// apart. A group that `is_selected` already is preferred, because the queries are bound to it.
+/// Returns the class of each of the `alerts`, or `None` if few groups have alerts. The label
+/// `divider` tells their groups apart. A group for which `is_selected` holds is preferred as an
+/// example, because the queries are already bound to its series.
 pub(crate) fn classify(
     alerts: &[&Labels],
     divider: &str,
@@ -48,7 +50,8 @@ pub(crate) fn classify(
 
     let (preferred, others): (Vec<_>, Vec<_>) =
         (0..groups.len()).partition(|it| is_selected(groups[*it].0));
-    // The first group of each set of alike groups, and the number of its groups so far.
+    // For each set of alike groups, `sets` holds its first group and the number of its groups so
+    // far.
     let mut sets = HashMap::with_hasher(RandomState::default());
     let mut of_groups = vec![(0, false); groups.len()];
     for number in preferred.into_iter().chain(others) {

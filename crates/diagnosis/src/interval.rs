@@ -1,7 +1,7 @@
 //! Makes the windows of the diagnosis follow the measured scrape interval.
 //!
-//! Its queries are written for intervals of up to [`WRITTEN_FOR`]. For a longer one, their ranges and
-//! offsets are stretched, so that they hold as many samples as they would at that interval.
+//! Its queries are written for intervals of up to [`WRITTEN_FOR`]. For a longer one, their ranges
+//! and offsets are stretched, so that they hold as many samples as they would at that interval.
 
 use crate::roster::Roster;
 use tachometer_query::bound::Reading;
@@ -12,7 +12,8 @@ use tachometer_query::{Answer, Query, QueryError, interval};
 pub const SHORTEST_INTERVAL: f64 = 5.0;
 /// The longest interval that needs no stretching, in seconds.
 const WRITTEN_FOR: f64 = 15.0;
-/// Longer ranges search the past. They only grow as far as this one does.
+/// A range longer than this searches the past, and is not stretched in full. It only grows to the
+/// length to which this window is stretched.
 const LONGEST_WINDOW_MS: i64 = 120_000;
 /// With more replicas, the interval is measured on one group.
 const MAX_MEASURED_REPLICAS: usize = 100;
@@ -28,7 +29,7 @@ pub fn is_of_diagnosis(query: &Query) -> bool {
 /// How often the nodes are scraped.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(crate) struct Interval {
-    /// A whole number, or 0 if unknown. See also [`SHORTEST_INTERVAL`].
+    /// The interval in whole seconds, or 0 if it is unknown. See also [`SHORTEST_INTERVAL`].
     pub seconds: f64,
 }
 
@@ -42,7 +43,8 @@ impl Interval {
             series += &format!("{{{name}={value}}}");
         }
         let gaps = format!("timestamp({series}) - timestamp({series} offset 5s) > 0");
-        // A staleness marker leaves no gap here, so a node that is often down does not seem slow.
+        // While a node is down, its series is marked stale and yields no gap. So a node that is
+        // often down does not seem to be scraped rarely.
         let query = Interval::default().parse(&format!("({gaps})[5m:5s]"))?;
         let answer = query.instant(reading.source, reading.now_ms, reading.settings)?;
         let Answer::Matrix(nodes) = answer else { return Ok(None) };

@@ -1,20 +1,23 @@
-//! Makes a limit on latency a count at a real bucket bound.
+//! Rewrites the comparisons with a latency limit, so that they count values at a real bucket bound.
 //!
 //! An in-process or native histogram is fine enough for any limit. The quantile of a classic one is
-//! interpolated, so `quantile > limit` is a count only if the limit is a bound, and not the last one. Any
-//! other comparison gets a guard: the whole bucket of the quantile must lie beyond the limit. That rounds
-//! the limit up to the next bound, whichever bounds the histogram has, and keeps the value in seconds.
+//! interpolated, so `quantile > limit` is a count only if the limit is a bound, and not the last
+//! one. Any other comparison gets a guard: the whole bucket of the quantile must lie beyond the
+//! limit. That rounds the limit up to the next bound, whichever bounds the histogram has, and keeps
+//! the value in seconds.
 
 use tachometer_engine::Buckets;
 use tachometer_engine::naming::canonical_bound;
 use tachometer_query::syntax::{Binary, Inspect, Node, Op, Selector};
 use tachometer_query::{METRIC_NAME, MatchOp, Matcher, Query};
 
-/// A guard marks the buckets that hold the quantile with 1, and those below with 0. This quantile of the
-/// marks is just above the lower bound of the first such bucket.
+/// The quantile with which a guard finds a bucket's lower bound. The guard marks with 1 the buckets
+/// whose cumulative share reaches the tested quantile, and the lower ones with 0. This tiny
+/// quantile of the marks is just above the lower bound of the first marked bucket.
 const LOWEST_QUANTILE: f64 = 1e-9;
 
-/// A longer limit may have no bound above it. Ours end at 10 s, and those of etcd at 8.192 s.
+/// The longest limit, in seconds, that is known to have a bucket bound above it. Our bounds end at
+/// 10 s, and those of etcd at 8.192 s.
 const LONGEST_BOUNDED_LIMIT: f64 = 8.0;
 
 /// The histograms that the mapping of etcd fills, with other bounds than [`Buckets::LATENCY`].
@@ -55,7 +58,8 @@ fn replace_limit(node: &mut Node, from: f64, to: f64) {
     }
 }
 
-/// Returns `None` unless `call` is a function of a range of the bucket whose bound is `from`.
+/// Returns `call` with the bucket for the limit `to` in place of that for `from`, or `None` unless
+/// `call` is a function of a range of the bucket whose bound is `from`.
 fn with_bucket_moved(call: &Node, from: f64, to: f64) -> Option<Node> {
     let Node::Call(function, _, arguments) = call else { return None };
     let [Node::Matrix(selector, range_ms)] = &arguments[..] else { return None };
@@ -65,7 +69,8 @@ fn with_bucket_moved(call: &Node, from: f64, to: f64) -> Option<Node> {
     *bound = bound_matcher(to);
     let mut text = format!("{function}({})", range_of(selector, matchers, *range_ms));
     if Buckets::LATENCY.iter().all(|bound| *bound < to) {
-        // The limit was rounded down, which a histogram that is also native does not need.
+        // The limit is above the last bound, and was rounded down to it. Skip the histograms that
+        // are also native, because those can be compared with the exact limit.
         text = format!("({text} unless ignoring (le) {})", native_rate(selector, *range_ms));
     }
     Some(Query::parse(&text).ok()?.root().clone())
@@ -75,7 +80,8 @@ fn with_bucket_moved(call: &Node, from: f64, to: f64) -> Option<Node> {
 fn bound_matcher(limit: f64) -> Matcher {
     let bounds = Buckets::LATENCY;
     let bound = bounds[bounds.partition_point(|bound| *bound < limit).min(bounds.len() - 1)];
-    // Whether a server stores `1` or `1.0` depends on its version, and on the format that it received.
+    // Match both spellings of a whole number. Whether a server stores `1` or `1.0` depends on its
+    // version, and on the format that it received.
     let (plain, canonical) = (bound.to_string(), canonical_bound(bound));
     if plain == canonical {
         return matcher("le", MatchOp::Equal, &plain);
@@ -87,7 +93,8 @@ fn matcher(name: &str, op: MatchOp, value: &str) -> Matcher {
     Matcher::new(name, op, value).expect("the only patterns are numbers")
 }
 
-/// Gives each `quantile > limit` in `root` the guard that its limit needs, in place of an earlier one.
+/// Gives each `quantile > limit` in `root` the guard that its limit needs, in place of an earlier
+/// one.
 pub fn count_at_bounds(root: &mut Node) {
     add_guards(root);
     if is_guarded(root) {
@@ -95,7 +102,8 @@ pub fn count_at_bounds(root: &mut Node) {
     }
 }
 
-/// Returns `quantile > limit` as a [count at a bound](count_at_bounds), or `None` if it already is one.
+/// Returns `quantile > limit` as a [count at a bound](count_at_bounds), or `None` if it already is
+/// one.
 pub fn guarded_comparison(quantile: &str, limit: f64) -> Option<String> {
     let query = Query::parse(&format!("({quantile}) > {limit}")).ok()?;
     with_guard(query.root())
@@ -120,7 +128,8 @@ fn is_guarded(node: &Node) -> bool {
     comparison_in_guard(node).is_some()
 }
 
-/// Undoes [`with_guard`]. As an operand, its result is in parentheses, so no other `or` looks like its own.
+/// Undoes [`with_guard`]: returns the comparison in `node`, if it has a guard. A guard that is an
+/// operand is always in parentheses, so an outer `or` cannot be mistaken for the guard's own.
 fn comparison_in_guard(node: &Node) -> Option<&Node> {
     let node = node.unwrap_parens();
     let guarded = operation(operation(node, Op::Or).map_or(node, |or| &or.lhs), Op::Unless)?;
@@ -136,7 +145,8 @@ fn operation(node: &Node, op: Op) -> Option<&Binary> {
     }
 }
 
-/// Returns `None` unless `comparison` is `quantile > limit`, and needs a guard.
+/// Returns the text of `comparison` with a guard, or `None` unless it is `quantile > limit` and
+/// needs one.
 fn with_guard(comparison: &Node) -> Option<String> {
     let Binary { lhs: value, rhs: Node::Number(limit), .. } = operation(comparison, Op::Greater)?
     else {

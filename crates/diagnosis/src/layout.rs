@@ -1,4 +1,4 @@
-//! The roles of labels in a source, for a dashboard, which may have no rules behind it.
+//! Tells a dashboard the roles of the labels in a source. It works without a rule engine.
 
 use crate::reader::{IDENTITIES, REVIEW_MS, Reader, run_once};
 use crate::roster::roles::Roles;
@@ -22,11 +22,12 @@ pub struct Layout {
 }
 
 impl Layout {
-    /// Returns the layout at `time_ms`. It keeps what this one has learned from replicas that are gone.
-    /// The `given` roles take precedence over those that the source has recorded.
+    /// Returns the layout at `time_ms`. It keeps what this one has learned from replicas that are
+    /// gone. The `given` roles take precedence over those that the source has recorded.
     ///
-    /// The search for absent nodes reads a whole day. While the replicas and the operator's roles stay the
-    /// same, callers therefore share one roster for as long as the rules do.
+    /// The search for absent nodes reads a whole day of samples. So while the replicas and the
+    /// operator's roles stay the same, the roster is reused for `REVIEW_MS`, as the rules reuse
+    /// theirs.
     pub fn next(
         mut self,
         source: &dyn Source,

@@ -1,5 +1,5 @@
-//! Runs the queries for the [evidence](crate::evidence), at a cost that follows the number of groups
-//! with alerts.
+//! Runs the queries for the [evidence](crate::evidence), at a cost that follows the number of
+//! groups with alerts.
 //!
 //! The queries about replicas select only the series of those groups. Like rules, all queries stay
 //! bound to their series from one evaluation to the next.
@@ -27,7 +27,8 @@ pub(crate) const REVIEW_MS: u64 = 10_000;
 /// comes and goes does not bind the queries again each time.
 const LINGER_MS: u64 = 300_000;
 
-/// How long the scrape interval, and a server's memory of absent replicas, are taken to be unchanged.
+/// How long the scrape interval, and a server's memory of absent replicas, are taken to be
+/// unchanged.
 const RECHECK_MS: u64 = 60_000;
 
 pub(crate) const IDENTITIES: &str = "raft_node_info == 1";
@@ -58,13 +59,14 @@ pub(crate) fn run_once(reading: &Reading<'_>, text: &str) -> Result<Samples, Que
 pub(crate) struct Reader {
     last_read_ms: i64,
     pub roster: Arc<Roster>,
-    /// The roles that the operator has given.
+    /// The roles of labels that the operator has configured.
     pub given: Roles,
     /// The identities of the replicas that should be there, and are not.
     absent: Vec<Labels>,
-    /// When they were searched for.
+    /// When the `absent` replicas were last searched for.
     absent_ms: Option<i64>,
-    /// The latency that the rules expect. A remote source does not have the series that they record.
+    /// The latency that the rules expect. A remote source does not have the series that they
+    /// record.
     pub expected_latency: Option<f64>,
     /// Whether the history has no room for some series that the diagnosis reads.
     pub lacks_series: bool,
@@ -83,12 +85,13 @@ pub(crate) struct Reader {
     of_alerting: Queries,
     /// The queries for what is unchecked.
     of_review: Queries,
-    /// The roles and the latency that those were written for.
+    /// The roles and the expected latency for which the queries in `of_review` were written.
     reviewed_for: (Roles, f64),
 }
 
 impl Reader {
-    /// Creates a reader with the roles that the source has recorded, over which the `given` ones take precedence.
+    /// Creates a reader with the roles that the source has recorded, over which the `given` ones
+    /// take precedence.
     pub fn with_recorded_roles(
         reading: &Reading<'_>,
         given: &[(String, String)],
@@ -107,7 +110,8 @@ impl Reader {
         }
     }
 
-    /// Whether the roster is empty although there are nodes now. A server is not asked.
+    /// Whether the roster is empty although the source now has nodes. This is always false for a
+    /// remote server, to spare it the query.
     pub fn sees_first_nodes(&mut self, reading: &mut Reading<'_>) -> bool {
         self.roster.identities.is_empty()
             && !reading.source.evaluates()
@@ -122,7 +126,8 @@ impl Reader {
         let identities = may_differ
             .then(|| Vec::from_iter(finite_floats(outcome).into_iter().map(|(labels, _)| labels)));
         let identities = identities.filter(|identities| *identities != self.roster.identities);
-        // The search reads a whole day, which is too costly for a server to repeat at each evaluation.
+        // Reuse the last search for absent replicas if the source is a server. The search reads a
+        // whole day, which is too costly to repeat at each evaluation.
         let is_known = reading.source.evaluates()
             && identities.is_none()
             && self.absent_ms.is_some_and(|ms| reading.now_ms.abs_diff(ms) < RECHECK_MS);
@@ -178,7 +183,8 @@ impl Reader {
         Ok(self.of_all.interval)
     }
 
-    /// Chooses examples among the `alerts` of many groups. The [roster](Self::read_roster) must be up to date.
+    /// Chooses examples among the `alerts` of many groups. The [roster](Self::read_roster) must be
+    /// up to date.
     pub(crate) fn classify(&self, alerts: &[&Labels]) -> Option<Vec<AlertClass>> {
         let (name, _) = self.roster.dividing_label.as_ref()?;
         examples::classify(alerts, name, |group| self.alerting.contains_key(group))
@@ -226,10 +232,12 @@ impl Reader {
                 self.alerting.insert(labels.get(name).unwrap_or_default().to_owned(), now_ms);
             }
             self.alerting.retain(|_, seen_ms| now_ms.abs_diff(*seen_ms) <= LINGER_MS);
-            // Any group can show that a process that is not scraped still takes part.
+            // If a process cannot be scraped, read all groups: any of them can show that it still
+            // takes part.
             let needs_peers =
                 !are_examples && evidence.processes.values().any(|it| it.failure.is_some());
-            // A source that evaluates queries itself must get them as they are. Promoted groups are few.
+            // Also read all groups from a server, whose queries cannot be restricted, and where
+            // groups share their series, since few of them are promoted.
             let needs_all =
                 needs_peers || reading.source.evaluates() || self.roster.has_remainder();
             if !needs_all && !self.alerting.is_empty() && 2 * self.alerting.len() <= *value_count {

@@ -1,4 +1,5 @@
-//! Are a group's clients served? The bundles share the [rule](tachometer_catalogue::served) that decides it.
+//! Are a group's clients served? The bundles share the [rule](tachometer_catalogue::served) that
+//! decides it.
 
 use crate::evidence::Evidence;
 use crate::latency::move_limit;
@@ -9,8 +10,8 @@ use tachometer_query::syntax::Inspect as _;
 use tachometer_query::{Query, QueryError};
 use tachometer_support::late::WINDOW_INTERVALS;
 
-/// Returns the share of the requests that suffer, for each operation of a group and for each canary where that
-/// is large enough for a page. Unlike the page, this does not wait to see whether it lasts.
+/// Returns the share of requests that suffer, for each operation of a group and for each canary, if
+/// it is large enough for a page. Unlike the page, this does not wait to see whether it lasts.
 pub(crate) fn unserved(evidence: &Evidence, run: Run<'_>) -> Result<Samples, QueryError> {
     let mut lately = suffering_shares(evidence, 15, run)?;
     if !lately.is_empty() {

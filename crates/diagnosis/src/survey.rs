@@ -22,7 +22,7 @@ use tachometer_query::{QueryError, Settings, Source};
 use tachometer_support::late::{MEMORY_HOURS, max_relayed_seconds};
 use tachometer_support::sort;
 
-/// The seconds in which a node that a leader has added learns that it is a member.
+/// A node that a leader has added is expected to learn of its membership within this many seconds.
 const TIME_TO_JOIN: f64 = 30.0;
 
 /// Queries that have a result if the series are complete enough, each with what is wrong otherwise.
@@ -106,7 +106,8 @@ pub fn survey(
     for (labels, share) in served::unserved(evidence, run)? {
         let share = percent(share);
         let text = format!("Of the requests of {labels}, {share} fail, are late or hang.");
-        // A canary can fail for a reason outside its group, and a sum over groups has no replica.
+        // Report a canary separately, because it can fail for a reason outside its group. A sum
+        // over groups has no replica to diagnose, and becomes a doubt.
         if labels.get("canary").is_some() {
             canaries.push((roster.cluster_of(&labels), text));
         } else if let Some(replica) = evidence.replica_of(&labels) {
@@ -131,7 +132,8 @@ pub fn survey(
         );
         doubts.extend(doubt(&found));
     }
-    // A dead process that no visible group knows has been removed, unless all its voters are gone.
+    // Report a dead process only if no visible voter could be its peer, so that its whole group is
+    // gone. Otherwise its group was judged above, or it has been removed from that group.
     let voters = evidence
         .replicas
         .iter()
@@ -174,7 +176,8 @@ pub fn survey(
     sort::sort_by_key(&mut rows, |(finding, _)| Reverse(finding.strength));
     let mut faults = Vec::from_iter(rows.iter().map(|(it, group)| fault(evidence, it, *group)));
     for (cluster, text) in canaries {
-        // Another fault of its cluster may be the reason, and one incident is one fault.
+        // If the canary's cluster already has a fault, that may be the reason. Report the canary as
+        // a doubt then, so that one incident counts as one fault.
         if rows.iter().any(|(finding, _)| finding.cluster == cluster) {
             doubts.insert(text);
         } else {
@@ -186,9 +189,11 @@ pub fn survey(
     Ok(Survey { replicas, groups, faults, doubts: doubts.into_iter().collect(), unchecked })
 }
 
-/// Returns the current faults of a group's members, and the explanations of what its clients suffer.
+/// Returns the current faults of a group's members, and the explanations of what its clients
+/// suffer.
 fn of_group(found: &GroupFindings<'_>) -> Vec<Finding> {
-    // A member that has lost its log takes itself for a newcomer, but its leader knows better.
+    // Ignore the faults of non-members, unless their leader has seen them lag for long. A member
+    // that has lost its log takes itself for a newcomer.
     let lag = |id: &str| Some(found.serving?.followers.get(id)?.lag);
     let is_non_member = |id: &str| {
         found.replicas.get(id).is_some_and(|replica| replica.is_non_member)
@@ -220,7 +225,8 @@ fn doubt(found: &GroupFindings<'_>) -> Option<String> {
     }
     let text = "A group has no visible leader that is known to serve it: the leader is not scraped, \
                 is being elected, has a silent loop or leaves writes waiting, or raft_serving is missing.";
-    // The counts include the promoted groups, whose leaders may have no series.
+    // Judge promoted groups by their nodes' counts, which include them. Their leaders may have no
+    // series of their own.
     let lacks_leader = |replica: &&Replica| match &replica.counts {
         Some(counts) => counts.lacks_leader(),
         None => replica.promoted.is_none() && found.serving.is_none(),

@@ -26,7 +26,8 @@ const EXPLAINED_SHARE: f64 = 0.5;
 /// If several followers could explain the wait, the share of all waits that one of them must have.
 const DOMINANT_SHARE: f64 = 0.8;
 
-/// Returns the note of `operation`, or `None` if it is not a Raft write that waited for replication.
+/// Returns a note on what delayed `operation`, or `None` if it is not a Raft write that spent most
+/// of its time in replication.
 pub fn explain_write(
     source: &dyn Source,
     operation: &SlowOperation,
@@ -105,7 +106,8 @@ impl Write<'_> {
 
     /// Returns the ID of the follower that completed the write's quorum.
     fn awaited_follower(&self) -> Result<Option<String>, QueryError> {
-        // If the leader was sampled before the write, a counter without a sample then is new.
+        // If the leader was sampled before the write, a counter that had no sample then is new, and
+        // started from 0.
         let own_labels = self.leader.iter().filter(|(name, _)| *name != "node");
         let was_sampled =
             self.read(NODE_INFO, own_labels)?.iter().any(|info| info.before.is_some());
@@ -122,8 +124,9 @@ impl Write<'_> {
         Ok(waits.pop().map(|(_, follower)| follower))
     }
 
-    /// Returns the labels of the node with this `id` in the leader's group. Several clusters may use
-    /// the same IDs, so this is the only node that shares the most labels with the leader.
+    /// Returns the labels of the node with this `id` in the leader's group. Several clusters may
+    /// use the same IDs, so it picks the node that shares the most labels with the leader, or none
+    /// in a tie.
     fn labels_of_node(&self, id: &str) -> Result<Option<Labels>, QueryError> {
         let group = self.leader.get("group").unwrap_or_default();
         let mut nodes = self.read(NODE_INFO, [("group", group)])?;
@@ -139,7 +142,8 @@ impl Write<'_> {
     /// Compares the log writes of `follower` with its earlier ones.
     fn describe_disk(&self, follower: &Labels) -> Result<Option<String>, QueryError> {
         let read = |name| {
-            // The series have the label `node` only if the application's scope adds it.
+            // Do not match on `node`: these series have that label only if the application's scope
+            // adds it.
             let labels = follower.iter().filter(|(name, _)| !is_identity(name));
             let mut all = self.read(name, labels)?;
             all.retain(|one| {
@@ -160,7 +164,8 @@ impl Write<'_> {
         Ok(if busy - usual >= EXPLAINED_SHARE * self.wait {
             (busy >= PEER_RATIO * usual).then(|| slow_disk(busy / count))
         } else if busy / count >= EXPLAINED_SHARE * self.wait {
-            // The disk has always been this slow.
+            // The disk is no slower than usual, but its usual writes are slow enough to explain the
+            // wait.
             Some(slow_disk(busy / count))
         } else {
             Some("Its disk was no slower than usual then.".to_owned())

@@ -1,8 +1,9 @@
-//! Tells batches that are slow because the load has made them large from a slow state machine.
+//! Decides whether slow applies mean a slow state machine, or batches that the load has made large.
 //!
-//! The load is the same for all nodes, so all of them must be busy or have slow batches. The time per
-//! entry and the rate of entries are then compared with those from before the batches became slow.
-//! Where an entry holds several writes, it grows with the load, so the writes are counted instead.
+//! The load is the same for all nodes, so all of them must be busy or have slow batches. The time
+//! per entry and the rate of entries are then compared with those from before the batches became
+//! slow. Where an entry holds several writes, it grows with the load, so the writes are counted
+//! instead.
 
 use crate::Run;
 use crate::evidence::queries::{beyond, quantile_in, rate_in, recent};
@@ -13,20 +14,24 @@ use tachometer_catalogue::thresholds::{FAILED_SHARE, PEER_RATIO};
 use tachometer_query::QueryError;
 
 const APPLIES: &str = "raft_apply_duration_seconds";
-/// The least share of the time that the batches fill. A leader and its followers may take turns.
+/// A state machine is busy if applying fills over this share of the time. A leader and its
+/// followers may take turns, so each may fill only a part.
 const BUSY_SHARE: f64 = 0.3;
 /// The factor by which the load or the time per entry must grow to count as a change.
 const GROWTH: f64 = 1.5;
-/// A group with fewer entries per second is idle, and they have no commands.
+/// A group with fewer entries per second than this is idle. Its entries hold no commands, and so do
+/// not show what a command costs.
 const IDLE_RATE: f64 = 0.2;
-/// Searching the past is costly. With more replicas it is left out, and the cause is unknown.
+/// The most replicas for which the earlier load is looked up, which is costly. With more replicas,
+/// the cause stays unknown.
 const MAX_SEARCHED_REPLICAS: usize = 100;
 
 fn share(window: &str) -> String {
     rate_in("sum", APPLIES, window)
 }
 
-/// Like the time of a batch, its entries count when it ends.
+/// Returns a query for the entries applied per second. A batch's entries are counted when it ends,
+/// as its time is.
 fn entries(window: &str) -> String {
     format!("(rate(raft_last_applied[{window}]) > 0)")
 }
@@ -35,7 +40,8 @@ fn time_per_entry(window: &str) -> String {
     format!("{} / {}", share(window), entries(window))
 }
 
-/// The application's own count comes first, because one proposal can hold many of its writes.
+/// Returns a query for the writes per second with this `result`. It prefers the application's count
+/// of requests to the count of proposals, because one proposal can hold many writes.
 fn writes(result: &str, window: &str) -> String {
     let requests = format!(r#"raft_requests_total{{operation="write", result="{result}"}}"#);
     let proposals = format!(r#"raft_proposals_total{{result="{result}"}}"#);
@@ -43,7 +49,8 @@ fn writes(result: &str, window: &str) -> String {
     format!("({} or {})", rate(requests), rate(proposals))
 }
 
-/// Retries during an outage also multiply the requests, but hardly by [`PEER_RATIO`].
+/// Returns a query for the rate at which overdue requests pile up, if that is over [`PEER_RATIO`]
+/// times the recent peak of served requests. Retries in an outage hardly reach that factor.
 fn surge() -> String {
     let growth = recent(|window| format!("deriv(raft_requests_overdue[{window}])"));
     let served = "max_over_time(rate(raft_requests_total{result=\"ok\"}[1m])[10m:10s])";
@@ -51,7 +58,8 @@ fn surge() -> String {
 }
 
 impl Evidence {
-    /// Reads [`Replica::surge`] and [`Replica::batches`], as far as they can matter.
+    /// Reads [`Replica::surge`] and [`Replica::batches`], skipping the queries that cannot change
+    /// the diagnosis.
     pub fn read_batches(&mut self, run: Run<'_>) -> Result<(), QueryError> {
         let may_search = self.replicas.len() <= MAX_SEARCHED_REPLICAS;
         if may_search && self.replicas.iter().any(|it| it.late_requests > 0.0) {
@@ -61,7 +69,8 @@ impl Evidence {
             return Ok(());
         }
         let limit = self.limits.apply;
-        // A longer window counts only if no batch has ended in the shorter ones.
+        // With `> 0`, `recent` falls back on a longer window if no batch has ended in the shorter
+        // ones.
         let busy = recent(|window| format!("{} > 0", share(window)));
         let p99 =
             recent(|window| format!("{} > 0", quantile_in(0.99, APPLIES, &format!("[{window}]"))));
@@ -87,7 +96,8 @@ impl Evidence {
         let while_fast = format!("{longest} <= {limit} and {} > {IDLE_RATE}", entries("1m"));
         let earlier =
             |value: String| format!("last_over_time(({value} and {while_fast})[10m:10s])");
-        // A rate over the whole minute is too low if the load began within it.
+        // Take the earlier rate from short windows. A rate over the whole minute is too low if the
+        // load began within that minute.
         self.of_batches(run, &earlier(recent(entries)), |batches, rate| {
             batches.earlier_entries.rate = rate
         })?;
@@ -111,12 +121,13 @@ impl Evidence {
         })
     }
 
-    /// Returns the seconds beyond which a group's batches do not explain a stall or a lost leader.
+    /// Returns the longest stall or absence of a leader, in seconds, that the group's long batches
+    /// could explain.
     pub fn beyond_batches(&self, group: usize) -> f64 {
         self.members(group).map(|it| PEER_RATIO * it.applies.longest).fold(LONG_ABSENCE, f64::max)
     }
 
-    /// Returns whether a member hangs or is cut off, whatever the size of the batches.
+    /// Returns whether a member has hung or been cut off for longer than large batches explain.
     pub fn has_dropped_out(&self, group: usize, member: &Replica) -> bool {
         let limit = self.beyond_batches(group);
         member.stalled.get("apply").is_some_and(|age| *age > limit)
@@ -125,17 +136,19 @@ impl Evidence {
 
     /// Returns the working members of a group, if each is busy or has slow batches.
     fn all_loaded(&self, group: usize) -> Option<Vec<&Replica>> {
-        // Whatever the load, it does not reach these members, or their series do not show it.
+        // Leave out the members that get no load, or whose series are too old to show it.
         let is_out = |it: &Replica| it.is_stopped || it.is_non_member || self.is_unscraped(it);
         let works = |it: &&Replica| !is_out(it) && !self.has_dropped_out(group, it);
         let members: Vec<_> = self.members(group).filter(works).collect();
-        // A follower that sees only itself may be catching up.
+        // A follower that is the only visible member may just be catching up, so its load does not
+        // stand for the group's.
         let is_group = members.len() > 1 || members.iter().any(|it| it.follows(&it.id));
         let are_loaded = members.iter().all(|member| member.batches.entries.time_each > 0.0);
         (is_group && are_loaded && members.iter().copied().any(has_long_applies)).then_some(members)
     }
 
-    /// Returns the finding about a group's slow batches, unless a state machine is to blame for them.
+    /// Returns the finding about a group's slow batches, unless a state machine is to blame for
+    /// them.
     pub fn large_batches(&self, group: usize) -> Option<Finding> {
         let members = self.all_loaded(group)?;
         let entries = Load::of_entries(&members);
@@ -148,7 +161,8 @@ impl Evidence {
         } else {
             self.judge_load(&members, &entries)
         };
-        // A write that has failed may have been applied too late, or refused and retried.
+        // Count the failed writes as load too: they may have been applied too late. They may also
+        // have been refused and retried, so this does not prove that the load has risen.
         if fault.is_none() && exceeds_entries(served + failed) {
             let offered = Load::of_writes(&members, served + failed);
             if offered.growth > GROWTH && offered.slowdown <= GROWTH {
@@ -159,7 +173,8 @@ impl Evidence {
     }
 
     fn judge_load(&self, members: &[&Replica], load: &Load) -> Option<GroupFault> {
-        // An overload also slows each entry down a little, so the larger change decides.
+        // Blame the state machine if its time per unit has grown more than the load. An overload
+        // also slows each entry down a little, so some slowdown proves nothing.
         if load.slowdown > GROWTH.max(load.growth)
             || PEER_RATIO * load.time_without_past > self.limits.apply
         {
@@ -203,7 +218,8 @@ impl Load {
         Load::new(Unit::Entries, members, |batches| (batches.entries, batches.earlier_entries))
     }
 
-    /// Each member applies the writes of the whole group, which has `rate` of them per second.
+    /// Measures the load in writes. Each member applies all of the group's `rate` writes per
+    /// second.
     fn of_writes(members: &[&Replica], rate: f64) -> Load {
         let earlier_rate = members.iter().map(|member| member.batches.earlier_writes).sum();
         Load::new(Unit::Writes, members, |batches| {
@@ -225,7 +241,8 @@ impl Load {
                 continue;
             }
             load.slowdown = load.slowdown.max(now.time_each / earlier.time_each);
-            // For any other member, the last minute without a slow batch may be the present one.
+            // Only a member with slow batches has a useful earlier rate. For any other member, the
+            // last minute without a slow batch may be the present one.
             if member.batches.are_slow || has_long_applies(member) {
                 earlier_rates.push(earlier.rate);
             }

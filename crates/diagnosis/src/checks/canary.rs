@@ -1,5 +1,5 @@
-//! Explains why a canary is not served. Its requests may never reach a node, so a fault of the group is
-//! the cause only if the group's own series show that clients suffer from it.
+//! Explains why a canary is not served. Its requests may never reach a node, so a fault of the
+//! group is the cause only if the group's own series show that clients suffer from it.
 
 use super::chain::ChainFindings;
 use super::group::GroupFindings;
@@ -12,13 +12,15 @@ use crate::roster::values;
 use tachometer_catalogue::thresholds::ERROR_SHARE;
 use tachometer_query::Labels;
 
-/// Returns the finding for a canary's alert, if that has exactly the labels that identify a group. Any other
-/// canary may be a client of an unrelated service. If groups share their series, it need not name one.
+/// Returns the finding for a canary's alert, if the alert has exactly the labels that identify a
+/// group. Any other canary may be a client of an unrelated service. Where groups share their
+/// series, the canary need not name a group.
 pub(crate) fn explain(evidence: &Evidence, alert: &Labels) -> Option<Finding> {
     let names = &evidence.roster.group_labels;
     let key: Vec<String> = values(alert, names);
     let may_serve = |replica: &&Replica| {
-        // A remainder stands for any group.
+        // A remainder may serve a canary of any group, and a promoted replica one that names no
+        // group.
         let is_any =
             replica.counts.is_some() || replica.promoted.is_some() && alert.get("group").is_none();
         let is_open = |name: &str| is_any && ["group", "remainder"].contains(&name);

@@ -15,17 +15,18 @@ use tachometer_query::Labels;
 use tachometer_support::sort;
 use tachometer_support::sorted_map::SortedMap;
 
-/// The chain halts without this share of the power. It allows for the rounding of a sum.
+/// A chain halts if a third of the power is silent. The margin allows for rounding in a sum.
 const THIRD: f64 = 1.0 / 3.0 - 1e-9;
 
 pub(crate) struct ChainFindings<'a> {
     evidence: &'a Evidence,
-    /// The visible nodes that run, those that hear the most first.
+    /// The visible nodes that run, sorted by the voting power that they hear from, most first.
     observers: Vec<(&'a Replica, &'a ChainStatus)>,
-    /// Those of them that are not [impaired](impairs). The others may not have read what was sent to them.
+    /// The observers that are not [impaired](impairs). Only their reports of absent validators
+    /// count, because an impaired node may not have read the messages that it was sent.
     unimpaired: Vec<(&'a Replica, &'a ChainStatus)>,
     faults: SortedMap<&'a str, Fault>,
-    /// The same faults in words, once all are weighed.
+    /// The finding for each entry of `faults`, filled in once all faults are known.
     faulty: SortedMap<&'a str, Finding>,
     pub halt: Option<Finding>,
     slow_network: Option<Finding>,
@@ -106,7 +107,8 @@ impl<'a> ChainFindings<'a> {
         if reason.as_ref().is_some_and(|reason| reason.strength() >= Slow) {
             return reason;
         }
-        // A node that is seen alone has no peers from which its waits could stand out.
+        // `judge_replica` compares a node's waits for a CPU with those of its peers. If a failing
+        // node is the only visible one, judge its waits without that comparison.
         let is_failing = status.stalled_for().is_some() || status.own > Conduct::Misbehaves;
         if is_failing
             && self.observers.len() == 1
@@ -139,7 +141,8 @@ impl<'a> ChainFindings<'a> {
     }
 
     fn symptom(&self, status: &ChainStatus, is_impaired: bool) -> Option<Symptom> {
-        // A stall is the chain's, unless others commit or this node has a reason of its own.
+        // Blame a stall on this node only if others commit, or the node is cut off or impaired.
+        // Otherwise the whole chain is stalled.
         let is_own_stall = self.commits() || status.is_cut_off() || is_impaired;
         if is_own_stall && let Some(age) = status.stalled_for() {
             return Some(Symptom::Stalled(age));
@@ -174,7 +177,8 @@ impl<'a> ChainFindings<'a> {
         let is_missed = self.unimpaired.iter().any(|(_, peer)| peer.misses_votes_of(&replica.id));
         if status.is_cut_off() {
             let is_stalled = status.stalled_for().is_some();
-            // A node that catches up gets its blocks, and meets nobody in its old views.
+            // A node that is catching up is not cut off. It still gets blocks, and hears from
+            // nobody only because it is in old views.
             if !is_stalled && self.behind(status).is_some() {
                 return None;
             }
@@ -184,7 +188,8 @@ impl<'a> ChainFindings<'a> {
             if !is_stalled {
                 return None;
             }
-            // One lost connection is far likelier than many failures, unless those can be seen.
+            // If the node hears nobody, one lost connection is far likelier than the failure of all
+            // its peers, unless some peer is seen to have failed.
             let power = status.heard_power?;
             if power == 0.0 && self.faults.values().all(|fault| fault.strength() < Stuck) {
                 return Some(Reason::HearsNobody);
@@ -200,10 +205,12 @@ impl<'a> ChainFindings<'a> {
         status.slow_round_trip.map(Reason::SlowRoundTrips)
     }
 
-    /// Adds the validators that others report, unless their own series say more.
+    /// Adds a fault for each validator that other nodes report, unless it already has a fault of at
+    /// least the strength `Slow`.
     fn add_reported(&mut self, any: &Replica) {
         let mut reports = Vec::new();
-        // A proof holds whatever the state of the node that has it.
+        // Accept proofs of misbehaviour from every observer. A proof is valid even if its holder is
+        // impaired.
         for &(_, status) in &self.observers {
             for (name, kind) in &status.misbehaviors {
                 reports.push((name.as_str(), Reason::Byzantine(kind.clone())));
@@ -236,11 +243,12 @@ impl<'a> ChainFindings<'a> {
         let ages = self.observers.iter().filter_map(|(_, status)| status.stalled_for());
         let age = ages.reduce(f64::min)?;
         let Some((replica, status)) = first_stalled(&self.unimpaired) else {
-            // The chain may well go on without the nodes that are impaired.
+            // Only impaired nodes are stalled, and the chain may go on without them. Report the
+            // first one's own fault instead of a halt.
             let (replica, _) = first_stalled(&self.observers)?;
             return self.faulty.get(&*replica.id).cloned();
         };
-        // So it may without the only visible node, if that is cut off.
+        // The chain may also go on if the only visible node is cut off. Report that node's fault.
         let is_isolated = status.is_cut_off() && self.observers.len() == 1;
         if is_isolated
             && self.silent(status).is_none()
@@ -251,7 +259,8 @@ impl<'a> ChainFindings<'a> {
         Some(self.reason_for_halt(status).finding(replica, age))
     }
 
-    /// Returns the validators that do not vote with their powers, if the chain cannot do without them.
+    /// Returns the names and powers of the validators that do not vote, if together they have
+    /// enough power to halt the chain.
     fn silent<'s>(&self, status: &'s ChainStatus) -> Option<Vec<(&'s str, f64)>> {
         let mut silent = Vec::new();
         for (name, power) in &status.powers {
@@ -283,7 +292,7 @@ impl<'a> ChainFindings<'a> {
         status.slow_round_trip.map_or(Halt::Unknown, Halt::SlowRoundTrips)
     }
 
-    /// Returns the fault of a node that misses the validator `name` while it is impaired itself.
+    /// Returns the fault of an impaired node that reports the validator `name` as absent.
     fn impaired_reporter(&self, name: &str) -> Option<&Finding> {
         let is_unimpaired =
             |id: &str| self.unimpaired.iter().any(|(observer, _)| observer.id == id);
@@ -305,7 +314,8 @@ impl<'a> ChainFindings<'a> {
         [&self.violation, &self.halt, &self.slow_network].into_iter().flatten().chain(nodes)
     }
 
-    /// Explains why clients suffer. A tolerated fault of another validator does not.
+    /// Explains why the clients of `origin` suffer. A fault of another validator that the chain
+    /// tolerates is not offered as the reason.
     pub fn explain_clients(&self, origin: &Replica) -> Finding {
         let own = self.faulty.get(&*origin.id).filter(|_| self.observers.len() == 1);
         self.halt.as_ref().or(own).or(self.slow_network.as_ref()).cloned().unwrap_or_else(|| {

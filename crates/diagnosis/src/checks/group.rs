@@ -1,8 +1,8 @@
 //! Weighs what the nodes of one group report about each other.
 //!
-//! What a [node](super::node) shows about itself comes first, then elections and overload, which make
-//! healthy nodes look slow or silent. What a leader reports about its links counts only
-//! if it is not itself at fault or impaired.
+//! The evidence is weighed in this order: what a [node](super::node) shows about itself, then
+//! elections and overload, and last what a leader reports about its links. Elections and overload
+//! make healthy nodes look slow or silent, and so does a leader that is itself faulty or impaired.
 
 use super::node::{of_process, of_replica, starvation, waits_for};
 use crate::evidence::{
@@ -25,16 +25,18 @@ use tachometer_support::sorted_map::SortedMap;
 /// The most changes of leader that one stop of a node explains.
 const CHANGES_PER_STOP: f64 = 2.0;
 
-/// The share of the time for which a node that can take no more is busy.
+/// A node is saturated if its storage and its loop are busy for over this share of the time.
 const SATURATED_SHARE: f64 = 0.5;
-/// The CPUs that a loop uses if it computes all the time.
+/// A process that uses more CPUs than this may have a loop that computes all the time.
 const SATURATED_CPUS: f64 = 0.8;
-/// In a queue that does not drain, the median write takes at least this share of the 99th percentile.
+/// In a queue that does not drain, the median write takes at least this share of the 99th
+/// percentile.
 const STANDING_QUEUE_SHARE: f64 = 0.1;
 /// A node that commits fewer entries per second is stuck rather than busy.
 const LEAST_COMMIT_RATE: f64 = 1.0;
 
-/// A follower that has responded within this many seconds has not begun to hang since its own sample.
+/// If a follower has responded within this many seconds, it cannot have begun to hang since its own
+/// series were sampled.
 const JUST_HEARD: f64 = 1.0;
 /// A follower's storage explains a round trip of up to this many typical appends and applies.
 const WORK_PER_ROUND_TRIP: f64 = 2.0;
@@ -51,7 +53,8 @@ pub(crate) struct GroupFindings<'a> {
     pub faulty: SortedMap<&'a str, Finding>,
     /// A problem that cannot be attributed to one node.
     pub unattributed: Option<Finding>,
-    /// Whether that problem is the amount of work, which makes every stage of a request look slow.
+    /// Whether `unattributed` is about too much work, which makes every stage of a request look
+    /// slow.
     pub is_saturated: bool,
 }
 
@@ -66,18 +69,20 @@ impl<'a> GroupFindings<'a> {
                 .filter_map(|replica| Some((&*replica.id, of_replica(evidence, replica)?)))
                 .collect();
 
-        // A process that cannot be scraped, or has only just started, has no series of this group. Only
-        // its IDs link it to the group.
+        // A process that cannot be scraped, or has only just started, has no series of this group.
+        // Only its IDs link it to the group.
         let processes = evidence.processes.values();
         let mut lost: Vec<_> =
             processes.filter(|it| it.is_absent() || it.keeps_restarting()).collect();
-        // A retired target may have had the same ID. The last one is kept.
+        // A retired target may have had the same ID as a current one. Sort the processes so that
+        // the most recently lost one comes last, and its finding overwrites the others.
         sort::sort_by_key(&mut lost, |process| (process.failure.is_some(), process.recency));
         for process in lost {
             let is_known = |(peer, id): &(&Replica, &str)| {
                 let is_followed = process.keeps_restarting() && peer.follows(id);
                 let is_listed = peer.followers.contains_key(*id) || peer.members.contains(*id);
-                // IDs recur in other groups, and a visible replica with this one was judged above.
+                // Other groups may use the same ID, so the process must fit this group. A replica
+                // that is visible was already judged above.
                 (is_listed || is_followed) && process.may_know(peer) && !replicas.contains_key(id)
             };
             let ids = |peer| process.ids.iter().map(move |id| (peer, id.as_str()));
@@ -87,7 +92,8 @@ impl<'a> GroupFindings<'a> {
             );
         }
 
-        // An old sample can show a leader that has since been replaced.
+        // Choose the serving leader with the highest term. An old sample can show one that has
+        // since been replaced.
         let serving = members.clone().filter(|replica| replica.is_serving);
         let serving = serving.max_by(|a, b| a.term.total_cmp(&b.term));
         let mut findings = GroupFindings {
@@ -99,7 +105,8 @@ impl<'a> GroupFindings<'a> {
             unattributed: None,
             is_saturated: false,
         };
-        // The elections and the load of many groups add up to more than any of them has.
+        // Skip the checks of the group for remainders. Their series sum the elections and the load
+        // of many groups, and so exceed the limits for one.
         if members.clone().any(|replica| replica.counts.is_some()) {
             return findings;
         }
@@ -130,7 +137,8 @@ impl<'a> GroupFindings<'a> {
             if !is_impaired {
                 findings.judge_links(leader);
             } else if leader.is_serving && !findings.may_miss_responses(leader) {
-                // A slow leader makes its followers look slow, but it hears from its quorum.
+                // A slow leader makes its followers look slow, so judge only the silent ones. It
+                // hears from its quorum, so their silence is not its own fault.
                 findings.judge_silent_followers(leader);
             }
         }
@@ -138,7 +146,7 @@ impl<'a> GroupFindings<'a> {
             findings.unattributed = findings.unseen_members().or(findings.unattributed.take());
         }
         if is_disturbed {
-            // A problem that lasts explains more than one that has passed.
+            // The group has a lasting problem, so drop the faults of nodes that have recovered.
             findings.faulty.retain(|_, finding| finding.strength != Recovered);
         }
         findings
@@ -156,13 +164,15 @@ impl<'a> GroupFindings<'a> {
         }
         let voters: Vec<_> =
             self.replicas.values().filter(|replica| !replica.is_non_member).collect();
-        // Pauses that move with the lead are spread over the nodes, so that none need stand out.
+        // Leave it to the pauses if they add up over the voters. Pauses that hit each leader in
+        // turn are spread so thinly that no node need have a finding.
         let processes = voters.iter().filter_map(|voter| self.evidence.process_of(voter));
         let paused: f64 = processes.map(|process| process.paused_in_minute).sum();
         if paused > PAUSED_SHARE {
             return None;
         }
-        // One node that is cut off holds elections on its own.
+        // Use the count that a majority has reached, because one node that is cut off holds
+        // elections on its own.
         let of_majority = |count: &dyn Fn(&Replica) -> f64| {
             let mut counts: Vec<_> = voters.iter().map(|replica| count(replica)).collect();
             sort::sort_by(&mut counts, f64::total_cmp);
@@ -174,9 +184,11 @@ impl<'a> GroupFindings<'a> {
             if is_failing { replica.elections } else { 0.0 }
         });
         let interval = self.evidence.interval;
-        // Each restart may have cost an election.
+        // Allow one more election for each node with a finding, since its restart may have cost
+        // one.
         let limit = LEADER_CHANGES + self.faulty.len() as f64;
-        // A process that restarts has a finding of its own.
+        // Count only the stops of nodes whose process ran on. A process that restarts has a finding
+        // of its own.
         let has_kept_process =
             |it: &Replica| self.evidence.process_of(it).is_none_or(|it| it.restarts == 0.0);
         let stops: f64 = voters.iter().filter(|it| has_kept_process(it)).map(|it| it.stops).sum();
@@ -196,13 +208,15 @@ impl<'a> GroupFindings<'a> {
         } else {
             return None;
         };
-        // A fault that comes and goes between the samples leaves only these losses.
+        // Mention lost appends: they are the only trace of a fault that comes and goes between
+        // samples.
         let lost_appends = voters.iter().map(|voter| voter.lost_appends).fold(0.0, f64::max);
         Some(Finding::of_group(voters[0], GroupFault::Elections { elections, lost_appends }))
     }
 
-    /// Returns for how long a problem had lasted when the series of `replica` were taken, if it had
-    /// lasted for `seconds` when those of `observer` were taken.
+    /// Converts the age of a problem from one replica's sample to another's. Given that it had
+    /// lasted `seconds` when `observer` was sampled, returns how long it had lasted when `replica`
+    /// was.
     fn time_into(&self, replica: &Replica, observer: &Replica, seconds: f64) -> f64 {
         seconds + self.evidence.age(observer) - self.evidence.age(replica)
     }
@@ -232,13 +246,15 @@ impl GroupFindings<'_> {
         Some(Finding::of_group(origin, fault))
     }
 
-    /// Finds the members that serve another membership, while their leader serves and waits for them.
+    /// Finds a split brain: a member that leads a separate membership, while the group's leader
+    /// serves and still waits for that member.
     fn find_split_brain(&mut self) {
         let serves =
             |it: &&Replica| it.is_serving && !it.is_non_member && !self.evidence.is_unscraped(it);
         let leaders: Vec<_> = self.replicas.values().copied().filter(serves).collect();
         for (&leader, &rival) in leaders.iter().flat_map(|a| leaders.iter().map(move |b| (a, b))) {
-            // The rival's sample must be from the time of its silence, not from an earlier membership.
+            // Require the rival's sample to be from the time in which it was silent. An older
+            // sample could show a membership that has since ended.
             let is_missed = leader.followers.get(&rival.id).is_some_and(|it| {
                 it.is_silent() && self.time_into(rival, leader, it.silence) > TIME_TO_SHOW
             });
@@ -246,14 +262,15 @@ impl GroupFindings<'_> {
             if is_missed && lists_all && !rival.followers.contains_key(&leader.id) {
                 let fault = NodeFault::LeadsAnotherMembership { leader: leader.id.clone() };
                 self.faulty.insert(&rival.id, Node::of(self.evidence, rival).finding(fault));
-                // The terms of different memberships cannot be compared.
+                // Override the choice by highest term: the terms of different memberships cannot be
+                // compared.
                 self.serving = Some(leader);
             }
         }
     }
 }
 
-/// Whether nearly all writes fail. Those have no stages.
+/// Whether nearly all writes fail. Failed writes record no stages, so the stages then show nothing.
 fn times_out(replica: &Replica) -> bool {
     replica.writes.error_share > 1.0 - FAILED_SHARE
 }
@@ -264,12 +281,14 @@ fn busy_share(replica: &Replica) -> f64 {
 
 /// Tells a group that has more work than it can do from one whose storage is slow or stalls.
 impl GroupFindings<'_> {
-    /// Finds a shortage that all nodes share, and withdraws the findings about single nodes that it mimics.
+    /// Finds a shortage of capacity that all nodes share, and withdraws the findings about single
+    /// nodes that this shortage can produce.
     fn shortage(&mut self, group: usize) -> Option<Finding> {
         self.large_batches(group).or_else(|| self.surge())
     }
 
-    /// A node that is in a long batch seems stuck to itself, and silent to the others.
+    /// Finds batches that the load has made large, and withdraws the findings that they explain. A
+    /// node in a long batch reports a stuck apply, and looks silent to the others.
     fn large_batches(&mut self, group: usize) -> Option<Finding> {
         let finding = self.evidence.large_batches(group)?;
         self.faulty.retain(|id, it| {
@@ -277,14 +296,16 @@ impl GroupFindings<'_> {
             let hangs = |it: &&Replica| {
                 it.stalled.contains_key("apply") && self.evidence.has_dropped_out(group, it)
             };
-            // No batch explains a node that is gone, or one that has dropped out in an apply.
+            // Keep the finding of a node that is gone, or that hangs for longer than a batch
+            // explains.
             !is_mimicked || it.strength == Gone || self.replicas.get(id).is_some_and(hangs)
         });
         Some(finding)
     }
 
-    /// The time of an asynchronous append or apply includes the wait for an executor that is flooded
-    /// with requests.
+    /// Finds a flood of requests, and withdraws the findings of slow storage. The time of an
+    /// asynchronous append or apply includes the wait for the executor, which such a flood
+    /// lengthens.
     fn surge(&mut self) -> Option<Finding> {
         let is_mimicked =
             |it: &Finding| it.strength != Gone && [DISK, STATE_MACHINE].contains(&it.cause);
@@ -293,7 +314,7 @@ impl GroupFindings<'_> {
             !it.has_ready_loop && self.faulty.get(&*it.id).is_some_and(is_mimicked)
         };
         let suspect = flooded.iter().find(is_suspect)?;
-        // Clients that leave one slow node can flood another.
+        // Require a flood on most nodes. The clients that leave one slow node can flood another.
         if 2 * flooded.len() <= self.replicas.len() {
             return None;
         }
@@ -302,8 +323,8 @@ impl GroupFindings<'_> {
         Some(Finding::of_group(suspect, GroupFault::Surge { rate }))
     }
 
-    /// Finds an overload that has cost the group its leader, or keeps its leader from serving. Elections
-    /// with another cause leave the storage idle while they make writes fail.
+    /// Finds an overload that has cost the group its leader, or keeps its leader from serving.
+    /// Elections with another cause leave the storage idle while they make writes fail.
     fn collapse(&self) -> Option<Finding> {
         let replicas = self.replicas.values().copied();
         let has_successes = |it: &Replica| it.writes.median > 0.0 && !times_out(it);
@@ -312,8 +333,9 @@ impl GroupFindings<'_> {
         {
             return None;
         }
-        // Clients that retry at once can make nearly all writes fail within seconds of any outage. The
-        // busy time is then from before it, and went into writes that succeeded.
+        // Check that the busy time went into failed or slow writes. Clients that retry at once can
+        // make nearly all writes fail within seconds of any outage, and the busy time then dates
+        // from before it.
         let is_wasted = |it: &Replica| it.writes.median == 0.0 || it.writes.slow > 0.0;
         let failing = replicas.filter(|it| {
             times_out(it) && is_wasted(it) && it.commits_per_second >= LEAST_COMMIT_RATE
@@ -335,7 +357,8 @@ impl GroupFindings<'_> {
         let writes = &leader.writes;
         let is_at_fault = |id: &str| self.faulty.get(id).is_some_and(|it| it.strength >= Slow);
         let stage = dominant(writes.stages.iter());
-        // Without ticks, a wait for the followers looks like one for the loop.
+        // Trust the stage `waiting` only if the loop reports its ticks. Without them, a wait for
+        // the followers looks like a wait for the loop.
         let is_waiting = stage == Some("waiting") && leader.loop_silence.is_some();
         let has_standing_queue =
             writes.slow > 0.0 && writes.median > STANDING_QUEUE_SHARE * writes.slow;
@@ -353,7 +376,7 @@ impl GroupFindings<'_> {
         let cpu = self.evidence.process_of(leader).map_or(0.0, |process| process.cpu);
         let has_fast_commits =
             leader.median_commit > 0.0 && leader.median_commit < self.evidence.limits.request;
-        // The time that writes wait per second is the mean length of their queue.
+        // The time spent in the stage `waiting` per second is the mean number of queued writes.
         let queued = writes.stages.get("waiting").copied().unwrap_or_default();
         let saturation = if storage > SATURATED_SHARE {
             Saturation::Storage { busy_share: storage }
@@ -374,8 +397,9 @@ impl GroupFindings<'_> {
     }
 }
 
-/// An impaired leader's reports blame no follower. What a leader measures on a link includes the time that
-/// both ends spend waiting for their own CPU, storage or loop, so those come before the network.
+/// Finds the causes that make a good link look bad. What a leader measures on a link includes the
+/// time that both ends wait for their own CPU, storage or loop, so those are checked before the
+/// network. No follower is blamed on the word of an impaired leader.
 impl<'a> GroupFindings<'a> {
     fn has_current_fault(&self, replica: &Replica) -> bool {
         self.faulty.get(&*replica.id).is_some_and(|found| found.strength != Strength::Recovered)
@@ -388,7 +412,8 @@ impl<'a> GroupFindings<'a> {
             && leader.followers.values().all(|follower| follower.is_silent())
     }
 
-    /// Whether a stall of `leader` that has just ended can account for its trouble with the follower `id`.
+    /// Whether a stall of `leader` that has just ended can account for its trouble with the
+    /// follower `id`.
     fn had_own_stall(&self, leader: &Replica, id: &str) -> bool {
         let longest = leader.appends.longest.max(leader.applies.longest);
         let is_steadily_slow =
@@ -401,17 +426,20 @@ impl<'a> GroupFindings<'a> {
     fn blame_starved_ends(&mut self, leader: &'a Replica) -> bool {
         for (id, follower) in &leader.followers {
             let Some(problem) = self.link_problem(leader, id) else { continue };
-            // Waits that were long enough for a silence would show as pauses.
+            // Do not blame a silent link on waits for a CPU: waits that long would show as pauses.
             if self.faulty.contains_key(id.as_str()) || matches!(problem, LinkProblem::Silent(_)) {
                 continue;
             }
-            // The series of the follower may have yet to show a slow disk.
+            // Wait until the follower is seen to run well. Its series may have yet to show a slow
+            // disk.
             if let Some(replica) = self.peer(id)
                 && !self.is_seen_running(replica, leader, follower)
             {
                 continue;
             }
-            // A good link shows that the waits at its two ends do no harm.
+            // A good link shows that the CPU waits at both of its ends are harmless. So blame the
+            // leader only if it has no good link, and a follower only if no well reached one is
+            // starved too.
             let well_reached = self.well_reached(leader, problem);
             if well_reached.is_empty() {
                 if let Some(finding) = self.starvation_of_all(leader) {
@@ -466,8 +494,8 @@ impl<'a> GroupFindings<'a> {
         Some(Finding::of_group(leader, GroupFault::Starved { on_leader }))
     }
 
-    /// Returns the finding about nodes that have all had an append of seconds among their fast ones.
-    /// A stopped loop or a blocked executor leaves the same trace as a disk.
+    /// Returns a finding without a cause if every node has had an append that took seconds. The
+    /// disks are not blamed, because a stopped loop or a blocked executor leaves the same trace.
     pub fn stalls_of_all(&self, leader: &Replica) -> Option<Finding> {
         let mut longest = 0.0;
         for replica in self.replicas.values() {
@@ -483,7 +511,8 @@ impl<'a> GroupFindings<'a> {
 /// Weighs what a leader reports about its followers. The network is blamed only between nodes that
 /// are seen to run.
 impl<'a> GroupFindings<'a> {
-    /// Whether `replica` or its process started at about the time of the series of `leader`, or later.
+    /// Whether `replica` or its process started at about the time of the series of `leader`, or
+    /// later.
     fn has_just_started(&self, replica: &Replica, leader: &Replica) -> bool {
         let uptime = self.evidence.process_of(replica).and_then(|process| process.uptime);
         replica.has_started_late
@@ -503,10 +532,11 @@ impl<'a> GroupFindings<'a> {
             return false;
         }
         if !follower.is_silent() {
-            // It responds, so it runs. Its disk or its process may be what delays the responses.
+            // The follower responds, so it runs. But its disk or its process may delay the
+            // responses, so its sample must be recent enough to show that.
             let is_newer = self.time_into(replica, leader, 0.0) >= 0.0;
             let is_slow = follower.round_trip > self.evidence.limits.round_trip;
-            // An older sample of it counts only if it cannot have missed the start of the problem.
+            // A sample older than the leader's counts only if it cannot predate the problem.
             let may_be_older =
                 if is_slow { follower.was_slow } else { follower.silence < JUST_HEARD };
             return (is_newer || may_be_older) && !replica.has_unseen_work;
@@ -514,12 +544,13 @@ impl<'a> GroupFindings<'a> {
         let time = self.time_into(replica, leader, follower.silence);
         match replica.loop_silence {
             Some(silence) => silence <= SILENCE && time - silence > TIME_TO_SHOW,
-            // Its node counts a stall only once that has lasted.
+            // For a remainder, wait longer: its node counts a loop as stalled only after a delay.
             None if replica.counts.is_some() => {
                 time > SILENCE + TIME_TO_SHOW && !self.evidence.is_heard_by(leader, &replica.id)
             }
             None => {
-                // Nothing times its loop, so only what it does shows that it runs.
+                // The replica does not report its loop's silence, so look for an activity that
+                // proves it runs.
                 let has_timed_out = replica.quorum_absent > 0.0 && replica.followers.is_empty();
                 let keeps_receiving = replica.hears_leader && time > LONG_ABSENCE;
                 time > TIME_TO_SHOW && (has_timed_out || keeps_receiving)
@@ -534,7 +565,7 @@ impl<'a> GroupFindings<'a> {
         let round_trip = follower.round_trip;
         let others =
             leader.followers.iter().filter(|(other, it)| *other != id && it.round_trip > 0.0);
-        // A response may wait for the follower's log and its state machine.
+        // Allow for the follower's own work: a response may wait for its log and its state machine.
         let work = self.peer(id).map_or(0.0, |it| it.appends.median + it.applies.median);
         let usual = mean(others.map(|(_, other)| other.round_trip)).filter(|usual| {
             let least = limits.noticeable.max(PEER_RATIO * usual).max(WORK_PER_ROUND_TRIP * work);
@@ -553,7 +584,8 @@ impl<'a> GroupFindings<'a> {
         }
     }
 
-    /// Finds the replicas that have had no quorum for `seconds`, although `leader` serves the group.
+    /// Finds the replicas that have had no quorum for `seconds`, although `leader` serves the
+    /// group.
     fn find_isolated(&mut self, leader: &Replica, seconds: f64) {
         if self.may_miss_responses(leader) {
             return;
@@ -568,7 +600,8 @@ impl<'a> GroupFindings<'a> {
             }
             let fault = match leader.followers.get(*id) {
                 None => NodeFault::NotInMembership { leader: leader.id.clone() },
-                // Its sample may be from before the leader was elected.
+                // Skip a replica that responds or is not seen to run. Its sample may be from before
+                // the leader was elected.
                 Some(follower)
                     if !follower.is_silent()
                         || !self.is_seen_running(replica, leader, follower) =>
@@ -586,7 +619,8 @@ impl<'a> GroupFindings<'a> {
         }
     }
 
-    /// Returns the finding about a silent follower that reaches another node, as its leader does.
+    /// Finds a single cut link: `replica` and `leader` do not reach each other, but both reach a
+    /// third node.
     fn cut_link(&self, leader: &Replica, replica: &Replica) -> Option<Finding> {
         let is_heard = |id: &&String| leader.followers.get(*id).is_some_and(|it| !it.is_silent());
         let reached = replica.reaches.iter().find(is_heard)?.clone();
@@ -651,7 +685,8 @@ impl<'a> GroupFindings<'a> {
         } else if are_all && leader.is_serving && leader.has_only_slow_links {
             GroupFault::AlwaysSlowLinks(problem)
         } else if are_all && troubled.len() > 1 && troubled.iter().all(has_leader) {
-            // Followers that could not reach each other either would be without a leader.
+            // The followers still have a leader, so blame the leader's links. If the whole network
+            // failed, they would be without one.
             let fault = NodeFault::BadLinksToFollowers { followers, problem };
             self.faulty.insert(&leader.id, Node::of(self.evidence, leader).finding(fault));
             return;
@@ -670,14 +705,15 @@ impl<'a> GroupFindings<'a> {
             self.unattributed = Some(link);
             return;
         }
-        // Only a good link to another node shows that the leader's end works.
+        // If all of the leader's links have a problem, suspect its own end. Only a good link to
+        // another node shows that this end works.
         let has_problem = |id: &String| self.link_problem(leader, id).is_some();
         if replica.is_some() && !follower.is_silent() && leader.followers.keys().all(has_problem) {
             return self.suspect_leader(leader, &[id], false);
         }
         let loop_silence =
             replica.and_then(|replica| replica.loop_silence).filter(|it| *it > SILENCE);
-        // In a group that starts as a whole, no follower has been missing.
+        // A follower that has just started was down, unless the leader has just started too.
         let was_down = replica.is_some_and(|replica| self.has_just_started(replica, leader))
             && !self.has_just_started(leader, leader);
         let fault = match (self.link_problem(leader, id), loop_silence, running) {
@@ -693,7 +729,8 @@ impl<'a> GroupFindings<'a> {
                 leader: leader.id.clone(),
                 problem,
             },
-            // A node that has gone idle and is then cut off looks the same.
+            // The follower's loop is silent. It may be stuck, or it may have gone idle and then
+            // been cut off, so this fault names no cause.
             (Some(problem), Some(silence), _) => {
                 NodeFault::SilentLoop { silence, leader: leader.id.clone(), problem }
             }
@@ -712,7 +749,8 @@ impl<'a> GroupFindings<'a> {
     }
 }
 
-/// Only a `Ready` loop always reports when its entries are durable.
+/// Returns what was timed of a running replica. Its appends are known to include the flush only in
+/// a `Ready` loop, which always reports when its entries are durable.
 fn how_it_runs(replica: &Replica) -> Running {
     if replica.has_unseen_work || replica.appends.median == 0.0 {
         return Running::Untimed;

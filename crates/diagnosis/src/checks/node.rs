@@ -1,7 +1,7 @@
 //! What a node's own series, and the scrapes of its process, show to be wrong with it.
 //!
-//! Each check holds the evidence for one cause. The first check that finds something decides, so a
-//! fault comes before those that it can mimic.
+//! Each check looks for one cause, and the first check that finds something decides. A fault is
+//! therefore checked before those whose symptoms it can produce.
 
 use crate::evidence::queries::FREQUENT_SHARE;
 use crate::evidence::{Evidence, Follower, Operations, Process, Replica, ScrapeFailure, mean};
@@ -13,15 +13,19 @@ use tachometer_catalogue::thresholds::{
 
 /// A snapshot that takes more seconds to build is stuck.
 const LONGEST_SNAPSHOT_BUILD: f64 = 30.0;
-/// The most seconds for which a lack of CPU time holds up one operation of a process that still runs.
+/// The most seconds for which a lack of CPU time holds up one operation of a process that still
+/// runs.
 const LONGEST_STARVATION: f64 = 30.0;
 /// A process that has been down for this many seconds has stopped restarting.
 const LONGEST_RESTART: f64 = 30.0;
-/// Waits for a CPU explain pauses if they are this many times as long as those, and as the usual waits.
+/// Waits for a CPU explain a process's pauses if they are this many times as long as the pauses,
+/// and as the waits of its peers.
 const WAIT_RATIO: f64 = 2.0;
-/// Durations that differ by less than this factor may be those of the same turns of a loop.
+/// If appends and applies differ by less than this factor, both may have been timed over the same
+/// turns of a loop.
 const ALIKE_RATIO: f64 = 2.0;
-/// An operation does not explain late commits that take this many times as long.
+/// A follower's slow operation does not explain late commits that take this many times as long as
+/// the operation.
 const COMMIT_RATIO: f64 = 2.0 * PEER_RATIO;
 const MINUTE: f64 = 60.0;
 
@@ -38,10 +42,12 @@ enum Check {
 const CHECKS: [Check; 14] = [
     Check::Replica(has_stopped),
     Check::Replica(hangs_while_starved),
-    // A process that does not run makes the operations that it interrupts look slow or stuck.
+    // Check the process before its operations: a pause makes those that it interrupts look slow or
+    // stuck.
     Check::Process(is_starved),
     Check::Process(is_paused),
-    // A loop that has stopped cannot report that a log write or an apply is done.
+    // Check the loop before its operations: a stopped loop cannot report that a log write or an
+    // apply is done.
     Check::Replica(has_stuck_loop),
     Check::Replica(has_stuck_operation),
     Check::Replica(exceeds_limits),
@@ -62,7 +68,8 @@ pub(crate) fn of_replica(evidence: &Evidence, replica: &Replica) -> Option<Findi
 /// Like [`of_replica`], for a caller that makes its own finding.
 pub(super) fn judge_replica(evidence: &Evidence, replica: &Replica) -> Option<NodeFault> {
     let process = evidence.process_of(replica);
-    // The series of a process outlast its first failed scrapes.
+    // Check the scrapes first. A lost process's series stay visible through its first failed
+    // scrapes.
     let lost = process.and_then(|process| cannot_be_scraped(evidence, process, &replica.id));
     let own = || {
         CHECKS.iter().find_map(|check| match check {
@@ -103,7 +110,8 @@ pub(super) fn judge_process(
             Check::Replica(_) => None,
         })
     })?;
-    // A peer may know the cluster of a process whose own labels do not show it.
+    // Report the cluster that the peer knows, since the process's own labels may lack it. Keep the
+    // process's own key, so that all findings about it are merged.
     let key = Node::new(evidence, &process.cluster, id, &process.instance).key;
     let mut node = Node::new(evidence, cluster, id, &process.instance);
     node.key = key;
@@ -132,28 +140,33 @@ fn cannot_be_scraped(evidence: &Evidence, process: &Process, id: &str) -> Option
 
 /// Whether its peers still hear the node `id` of `process`, so that only its scrapes fail.
 fn is_in_touch(evidence: &Evidence, process: &Process, id: &str) -> bool {
-    // A replica of another cluster may have a visible peer with the same ID.
+    // Ignore the groups in which a visible replica has this ID. That is another node, in another
+    // cluster.
     let is_namesake = |peer: &Replica| peer.id == id && !evidence.is_unscraped(peer);
-    // The series of an observer outlast its own first failed scrapes.
+    // Ignore the observers that cannot be scraped. Their old series stay visible for a while.
     let any_peer = |sees: &dyn Fn(&Replica) -> bool| {
         let mut all = evidence.replicas.iter().filter(|it| sees(it) && !evidence.is_unscraped(it));
         all.any(|it| process.may_know(it) && !evidence.members(it.group).any(is_namesake))
     };
     let hears = |observer: &Replica| {
-        // A new leader counts the silence from its election, so only a round trip proves a response.
+        // Trust a new leader only if it has measured a round trip. It counts a follower's silence
+        // from its own election, so a short silence does not prove a response.
         let responds =
             |it: &Follower| !it.is_silent() && (it.round_trip > 0.0 || !observer.has_new_leader);
         observer.followers.get(id).is_some_and(responds)
             || observer.counts.as_ref().is_some_and(|counts| counts.hears(id))
     };
-    // A leader names itself, and a learner keeps naming a dead leader.
+    // Following the node shows that it is alive, except for the node itself, and for a learner,
+    // which keeps following a dead leader.
     let follows = |it: &Replica| it.follows(id) && it.id != id && !it.is_learner;
-    // So does a voter until its election timeout. The leaders of other groups notice sooner.
+    // A voter also follows a dead leader until its election timeout. So check whether the leader of
+    // another group, which notices sooner, misses the node.
     let misses = |it: &Replica| {
         it.followers.get(id).is_some_and(Follower::is_silent)
             && !evidence.members(it.group).any(follows)
     };
-    // Among many groups, some leader is always too new to miss it.
+    // Where groups share their series, it is enough that most of a node's groups miss this one.
+    // Among many groups, some leader is always too new to have noticed.
     let mostly_misses = |it: &Replica| {
         let counts = it.counts.as_ref().and_then(|it| it.served.get(id).zip(it.awaiting.get(id)));
         counts.is_some_and(|(served, awaiting)| (1.0..2.0 * awaiting).contains(served))
@@ -162,7 +175,8 @@ fn is_in_touch(evidence: &Evidence, process: &Process, id: &str) -> bool {
 }
 
 fn has_stopped(evidence: &Evidence, replica: &Replica) -> Option<NodeFault> {
-    // A scrape can come between the start of a process and that of its node.
+    // A stopped node in a process that keeps restarting is reported as a restart. The scrape may
+    // have come between the start of the process and that of its node.
     let restarting = evidence.process_of(replica).filter(|process| process.keeps_restarting());
     match replica.failure {
         NO_FAILURE if !replica.is_stopped || evidence.is_removed(replica.group) => None,
@@ -177,7 +191,8 @@ fn has_stopped(evidence: &Evidence, replica: &Replica) -> Option<NodeFault> {
     }
 }
 
-/// The kernel sums the throttled time over the CPUs, so it is compared with the CPUs in use.
+/// Whether a CPU quota holds the process back. The kernel sums the throttled time over the CPUs, so
+/// the limit grows with the CPUs in use.
 fn is_throttled(process: &Process) -> bool {
     process.throttled > STARVED_SHARE * process.cpu.max(1.0)
 }
@@ -193,7 +208,7 @@ fn hangs_while_starved(evidence: &Evidence, replica: &Replica) -> Option<NodeFau
     has_stuck_loop(evidence, replica).or_else(|| has_stuck_operation(evidence, replica))
 }
 
-/// Returns how a process is kept from the CPUs, whatever its peers get.
+/// Returns how a process is kept from the CPUs, without comparing it with its peers.
 pub(crate) fn starvation(process: &Process) -> Option<Starvation> {
     if is_throttled(process) {
         Some(Starvation::Throttled(process.throttled))
@@ -214,17 +229,20 @@ fn usual(evidence: &Evidence, process: &Process, value: fn(&Process) -> f64) -> 
     mean(evidence.processes.values().filter(is_peer).map(value))
 }
 
-/// A peer that is paused too does not show that its `wait` for a CPU is harmless.
+/// Returns how long a wait for a CPU a peer shows to be harmless: its own `wait`, or 0 if that peer
+/// is `paused` too.
 fn harmless_wait(wait: f64, paused: f64) -> f64 {
     if paused > PAUSED_SHARE { 0.0 } else { wait }
 }
 
 fn is_starved(evidence: &Evidence, process: &Process) -> Option<NodeFault> {
     let how = starvation(process)?;
-    // On a busy machine, all threads wait a little. That matters only if it pauses them.
+    // On a busy machine all threads wait a little, so the waits must stand out from those of the
+    // peers, or else explain pauses.
     let of_peers = usual(evidence, process, |other| other.cpu_wait);
     let stands_out = of_peers.is_some_and(|usual| process.cpu_wait > PEER_RATIO * usual);
-    // A process that is stopped does not wait for a CPU.
+    // Blame pauses on the CPU only if the waits are long enough to explain them. A process that a
+    // signal has stopped does not wait for a CPU.
     let harmless = usual(evidence, process, |other| harmless_wait(other.cpu_wait, other.paused));
     let explains_pauses = process.paused > PAUSED_SHARE
         && process.cpu_wait > WAIT_RATIO * process.paused.max(harmless.unwrap_or_default());
@@ -254,7 +272,7 @@ fn keeps_restarting(evidence: &Evidence, process: &Process) -> Option<NodeFault>
 }
 
 fn was_down(_: &Evidence, process: &Process) -> Option<NodeFault> {
-    // Scrapes of a paused process fail too.
+    // Rule out a pause, which also makes scrapes fail.
     (process.was_down && process.paused_in_minute <= PAUSED_SHARE).then_some(NodeFault::WasDown)
 }
 
@@ -270,7 +288,8 @@ fn has_stuck_operation(_: &Evidence, replica: &Replica) -> Option<NodeFault> {
     if let Some(&age) = replica.stalled.get("log_write") {
         Some(NodeFault::Stuck(Storage::Log, age))
     } else if replica.appends.slow > 0.0 {
-        // A slow disk delays whatever waits for it.
+        // The disk is slow, and a stalled apply may just be waiting for it. A later check blames
+        // the disk.
         None
     } else if let Some(&age) = replica.stalled.get("apply") {
         Some(NodeFault::Stuck(Storage::StateMachine, age))
@@ -320,15 +339,15 @@ pub(crate) fn waits_for(leader: &Replica, id: &str, seconds: f64) -> bool {
     is_awaited && leader.median_commit > AWAITED_SHARE * seconds
 }
 
-/// Finds appends or applies that take several times as long as those of the node's peers, and in which
-/// writes spend their time. This is stricter than the alert `RaftNodeSlowerThanPeers`.
+/// Finds appends or applies that take several times as long as those of the node's peers, and in
+/// which writes spend their time. This is stricter than the alert `RaftNodeSlowerThanPeers`.
 fn is_slower_than_peers(evidence: &Evidence, replica: &Replica) -> Option<NodeFault> {
     let members = evidence.members(replica.group);
     let may_mix =
         replica.has_ready_loop && are_alike(replica.appends.median, replica.applies.median);
     let compare = |stage: &str, storage: Storage, of: fn(&Replica) -> &Operations| {
         let own = of(replica).steady_median;
-        // A peer that was stuck has had other batches.
+        // Leave out the peers that were stalled, because their batches have had other sizes.
         let peers = members.clone().filter(|peer| peer.id != replica.id && !peer.was_stalled);
         let usual = mean(peers.map(|peer| of(peer).median).filter(|median| *median > 0.0))?;
         let time = |stage: &str| replica.writes.stages.get(stage).copied().unwrap_or_default();

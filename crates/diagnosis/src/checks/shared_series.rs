@@ -1,8 +1,9 @@
 //! Completes the findings about groups that share their series.
 //!
-//! Each node has one *remainder*, which counts all of its replicas by condition, and a few *promoted* replicas
-//! with full series. Nodes may promote different groups. A remainder therefore stands in for a peer that has no
-//! series, and what one example leaves open is taken from another.
+//! Each node has one *remainder*, which counts all of its replicas by condition, and a few
+//! *promoted* replicas with full series. Nodes may promote different groups. A remainder therefore
+//! stands in for a peer that has no series of a group. If one promoted group does not show the
+//! cause, it is taken from another.
 
 use super::symptom::Symptom;
 use crate::evidence::{Counts, Evidence, Replica};
@@ -18,7 +19,8 @@ pub(crate) struct Case<'a> {
     origin: Option<&'a Replica>,
     symptom: Symptom<'a>,
     pub finding: Finding,
-    /// Whether its own group shows that fault, rather than another of the same node, or one that has passed.
+    /// Whether the symptom's own group shows the fault in `finding`. It does not if it shows
+    /// another fault of the same node, or one that has passed.
     is_affected: bool,
 }
 
@@ -42,8 +44,8 @@ impl<'a> Case<'a> {
     }
 }
 
-/// Explains the `cases` that lack series by the others, and gives each finding its extent. `shown` has the
-/// merged findings.
+/// Gives the `cases` that lack series of their own the findings of other cases, and sets the groups
+/// that each finding affects. `shown` has the merged findings.
 pub(crate) fn complete(
     evidence: &Evidence,
     shown: &HashMap<Subject, Finding>,
@@ -75,8 +77,8 @@ pub(crate) fn complete(
     }
 }
 
-/// Returns the fault of the network that other groups show, for a replica that has lost touch with peers
-/// that have no series.
+/// Returns the fault of the network that other groups show, for a replica that has lost touch with
+/// peers that have no series.
 fn by_other_groups<'a>(
     evidence: &Evidence,
     shown: &'a HashMap<Subject, Finding>,
@@ -92,8 +94,8 @@ fn by_other_groups<'a>(
     own.filter(|finding| finding.cause == NETWORK).or(of_links)
 }
 
-/// Returns the finding for a symptom of a remainder: the one that most promoted replicas with that symptom have,
-/// if possible on the same node.
+/// Returns the finding for a symptom of a remainder: the one that most promoted replicas with that
+/// symptom have, if possible on the same node.
 fn by_examples<'a>(
     evidence: &Evidence,
     shown: &'a HashMap<Subject, Finding>,
@@ -110,7 +112,8 @@ fn by_examples<'a>(
     {
         return None;
     }
-    // The clients' alerts are those of all nodes together.
+    // An alert about clients covers all nodes, so a promoted replica on any node can be its
+    // example.
     let is_shared = case.symptom == Symptom::Clients;
     let mut examples = Vec::new();
     for other in all.iter().filter(|other| other.symptom == case.symptom) {

@@ -33,14 +33,14 @@ pub(crate) enum Symptom<'a> {
     FailingWrites,
     SlowReads,
     FailingReads,
-    /// Slow operations of its own in this stage of a write.
+    /// The replica's own operations are slow in this stage of a write.
     SlowStage(&'static str),
     SlowTurns,
     LeaderChanges,
     SeveralLeaders,
     /// Another problem that any node of the group may cause, such as a lost quorum.
     Consensus,
-    /// Another problem of its own.
+    /// Another problem of the replica itself.
     Own,
     /// A problem with its metrics, which is not diagnosed.
     Metrics,
@@ -92,7 +92,8 @@ impl GroupFindings<'_> {
         let shared = self.unattributed.as_ref();
         let overload = shared.filter(|_| self.is_saturated);
         let strongest = self.faulty.values().rev().max_by_key(|finding| finding.strength);
-        // Without a majority, a slow node would have these symptoms at any speed.
+        // If a majority is gone, blame that and not a slow survivor, which would have these
+        // symptoms at any speed.
         let needs_quorum = matches!(
             symptom,
             Symptom::Consensus
@@ -155,7 +156,7 @@ impl GroupFindings<'_> {
         })
     }
 
-    /// Whether no leader serves, and at least half as many nodes are gone as `replica` knows voters.
+    /// Whether no leader serves, and at least half of the voters that `replica` knows are gone.
     fn is_majority_gone(&self, replica: &Replica) -> bool {
         let gone = self.faulty.values().filter(|finding| finding.strength == Gone).count();
         self.serving.is_none() && replica.voters > 0.0 && 2.0 * gone as f64 >= replica.voters
@@ -165,8 +166,8 @@ impl GroupFindings<'_> {
         Some(Node::of(self.evidence, replica).finding(has_slow_turns(replica)?))
     }
 
-    /// Returns the finding for a replica whose slowest operations are in `stage`, if that is a stage
-    /// of its own storage.
+    /// Returns the finding for a replica whose slowest operations are in `stage`, if that is a
+    /// stage of its own storage.
     fn occasionally_slow(&self, replica: &Replica, stage: &str) -> Option<Finding> {
         let fault = match stage {
             "log_write" if !replica.appends.is_interrupted => NodeFault::WritesWaitForLog,
@@ -176,8 +177,8 @@ impl GroupFindings<'_> {
         Some(Node::of(self.evidence, replica).finding(fault))
     }
 
-    /// Returns the group's problem if it has just cost `replica` an election. A request that is caught in
-    /// an election is slow in whichever stage it was.
+    /// Returns the group's problem if it has just cost `replica` an election. A request that is
+    /// caught in an election is slow in whichever stage it was.
     fn election_of(&self, replica: &Replica) -> Option<&Finding> {
         self.unattributed.as_ref().filter(|_| replica.has_new_leader)
     }
@@ -187,23 +188,27 @@ impl GroupFindings<'_> {
             return elections.clone();
         }
         let stage = match dominant(leader.slow_stages.iter()) {
-            // The writes that queue behind a stall wait for as long as the one that is in it.
+            // If the writes mostly waited, use the stage of a stall. Those that queue behind a
+            // stall wait for as long as it lasts.
             stage @ (Some("waiting") | None) => leader.stall().or(stage),
             stage => stage,
         };
         let slow_turns = self.slow_turns(leader);
-        // Some stage is the longest of fast writes too, and a queue makes writes wait for fast applies. A
-        // flush may not be timed.
+        // Blame a stage only if its operations were measured to be slow. Fast writes have a longest
+        // stage too, and a queue makes writes wait for fast applies. For the log, slow writes are
+        // enough, because its flush may not be timed.
         let is_slow = |it: &Operations| it.longest > 0.0 || it.slow > 0.0 || slow_turns.is_some();
         let measured = stage.filter(|stage| match *stage {
             "apply" if leader.applies.median > 0.0 => is_slow(&leader.applies),
             _ => is_slow(&leader.appends) || leader.writes.slow > 0.0,
         });
         if let Some(finding) = measured.and_then(|stage| self.occasionally_slow(leader, stage)) {
-            // A turn that both appends and applies can end up in either stage.
+            // Prefer the slow turns: the time of a turn that both appends and applies can land in
+            // either stage.
             return slow_turns.unwrap_or(finding);
         }
-        // A leader that is blocked in an append or a turn cannot commit or answer earlier writes either.
+        // If the followers are fast, blame the leader's long appends or turns whatever the stage.
+        // While the leader is blocked in one, it cannot commit or answer earlier writes either.
         let are_followers_fast =
             leader.followers.values().all(|it| it.quorum_wait < SLIGHT_QUORUM_WAIT);
         if leader.appends.longest > 0.0 && !leader.appends.is_interrupted && are_followers_fast {
@@ -231,7 +236,8 @@ impl GroupFindings<'_> {
             .unwrap_or_else(|| Finding::unexplained(leader, known))
     }
 
-    /// Returns the fault of the follower that commits wait for, or else of another, or of the group.
+    /// Returns the fault of the follower that commits wait for, or else of another, or of the
+    /// group.
     fn fault_of_replication(&self, leader: &Replica) -> Option<&Finding> {
         let waits = leader.followers.iter().map(|(id, follower)| (id, &follower.quorum_wait));
         let of_awaited = dominant(waits).and_then(|id| self.faulty.get(id));
@@ -240,8 +246,8 @@ impl GroupFindings<'_> {
         of_awaited.or(strongest).or(self.unattributed.as_ref())
     }
 
-    /// Returns a fault that delays every confirmation of `replica`'s leader: one of that leader, or of
-    /// so many followers that no majority is without one.
+    /// Returns a fault that delays every quorum of `replica`'s leader. That is a fault of the
+    /// leader itself, or faults of so many followers that every majority includes one.
     pub fn fault_of_quorum(&self, replica: &Replica) -> Option<&Finding> {
         let leader = self.replicas.values().copied().find(|other| replica.follows(&other.id));
         let leader = leader.unwrap_or(replica);
@@ -286,7 +292,8 @@ impl GroupFindings<'_> {
         Some(Finding::of_group(origin, fault))
     }
 
-    /// Explains why the clients suffer, by the symptom that their requests show. `any` is a replica of the group.
+    /// Explains why the clients suffer, by the symptom that their requests show. `any` is a replica
+    /// of the group.
     pub fn explain_clients(&self, any: &Replica) -> Option<Finding> {
         let replicas = self.replicas.values().copied();
         let leader = replicas.clone().find(|it| !it.followers.is_empty());
@@ -304,20 +311,22 @@ impl GroupFindings<'_> {
             return of_group;
         }
         if affected.is_empty() {
-            // A follower that is down holds no request up.
+            // No node shows requests that suffer. Do not blame a follower that is down in a steady
+            // group, because it holds no request up.
             let is_steady = leader.leader_changes == 0.0 && self.fault_of_quorum(leader).is_none();
             let is_tolerated = |it: &Finding| {
                 is_steady && [DOWN, RESTARTS].contains(&it.cause) || self.is_harmless(it)
             };
-            // The page outlasts the suffering, and a steady group must not be said to lack progress.
+            // Drop a vague finding too. The page outlasts the suffering, and a steady group must
+            // not be said to lack progress.
             let is_vague = |finding: &Finding| {
                 is_steady && finding.strength == Undecided && finding.node.is_none()
             };
             return (of_group.filter(|finding| !is_tolerated(finding) && !is_vague(finding)))
                 .or_else(|| Some(Finding::lingering(leader, Unexplained::PastRequests)));
         }
-        // The group tolerates the faults of its other nodes, once the election that they cost is over and
-        // no request still waits for the old leader.
+        // Suspect the leader and the affected nodes. A fault of another node counts only during the
+        // failover that it causes, which lasts while requests still wait for the old leader.
         let is_failing_over =
             leader.has_new_leader || leader.leader_changes > 0.0 && !late.is_empty();
         let own = [&leader].into_iter().chain(affected).filter_map(|it| self.faulty.get(&*it.id));
@@ -339,7 +348,8 @@ impl GroupFindings<'_> {
         Some(Finding::unexplained(leader, Unexplained::Requests { nodes, harm }))
     }
 
-    /// Storage that is only slower than that of its peers makes no request fail or late.
+    /// Whether `finding` is about storage that is slower than its peers' but within its limits.
+    /// Such storage makes no request fail or late.
     fn is_harmless(&self, finding: &Finding) -> bool {
         let replica = finding.node.as_ref().and_then(|node| self.replicas.get(&*node.id));
         let is_slow_storage =

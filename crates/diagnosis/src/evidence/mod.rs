@@ -14,15 +14,15 @@ use tachometer_query::Labels;
 use tachometer_support::late;
 use tachometer_support::sorted_map::SortedMap;
 
-/// The conditions in which a replica may not respond, whatever its link to this leader does.
+/// The conditions that can keep a replica from responding to a leader, even over a good link.
 const SILENCING: [&str; 7] =
     ["no_quorum", "failed", "stopped", "idle", "loop_stalled", "log_stalled", "apply_stalled"];
-/// Those in which it may respond late.
+/// The conditions that can make a replica respond late.
 const SLOWING: [&str; 4] = ["log_slow", "apply_slow", "log_stalled", "apply_stalled"];
 
 /// A follower that has not responded for this many seconds is silent, and so is a loop.
 pub(crate) const SILENCE: f64 = 3.0;
-/// The seconds without a quorum that no election accounts for.
+/// An absence of the quorum for more seconds than this is too long to be an ordinary election.
 pub(crate) const LONG_ABSENCE: f64 = 10.0;
 /// The seconds after which a stuck node shows it in its own series.
 pub(crate) const TIME_TO_SHOW: f64 = 2.0;
@@ -45,7 +45,7 @@ pub(crate) struct Replica {
     pub sample_age: f64,
     /// What it sees of its chain, if it is a node of one.
     pub chain: Option<Box<ChainStatus>>,
-    /// The counts of its node's groups, if it is their remainder.
+    /// If this is a node's remainder, the counts of that node's groups.
     pub counts: Option<Box<Counts>>,
     /// The name of its group, if it is promoted from a remainder.
     pub promoted: Option<String>,
@@ -63,12 +63,13 @@ pub(crate) struct Replica {
     pub failure: u8,
     pub is_serving: bool,
     pub quorum_absent: f64,
-    /// The IDs of the members that it knows. They are read only if it has no quorum or is a remainder.
+    /// The IDs of the members that it knows. They are read only if it has no quorum or is a
+    /// remainder.
     pub members: BTreeSet<String>,
     /// The ID of the leader that it follows.
     pub leader: Option<f64>,
     pub term: f64,
-    /// Whether it is known to have neither a term nor an entry.
+    /// Whether its term and its last log index are both known to be 0.
     pub is_empty: bool,
     /// The changes of leader in the last minute, and whether there was one in the last seconds.
     pub leader_changes: f64,
@@ -87,17 +88,18 @@ pub(crate) struct Replica {
     pub stalled: SortedMap<String, f64>,
     /// For how long its loop has not run, although it should have.
     pub loop_stalled: f64,
-    /// For how long its loop has not run, if it says.
+    /// For how long its loop has not run, if the replica reports that.
     pub loop_silence: Option<f64>,
-    /// The longest such silence in its last samples.
+    /// The longest `loop_silence` in its last samples.
     pub recent_silence: f64,
     /// Whether one of its last samples showed that its loop was stalled or blocked.
     pub was_stalled: bool,
     pub has_ready_loop: bool,
-    /// Whether it counts the slow turns that both append and apply separately. If a `Ready` loop does
-    /// not, its slow appends and applies may include each other's time.
+    /// Whether it counts the slow turns that both append and apply separately. If a `Ready` loop
+    /// does not, its slow appends and applies may include each other's time.
     pub counts_slow_turns: bool,
-    /// The mean of those turns, however rare they are, and the share of the time that they fill.
+    /// The mean duration of the slow turns that both append and apply, however rare they are, and
+    /// the share of the time that they fill.
     pub slow_turn: f64,
     pub slow_turn_share: f64,
     pub appends: Operations,
@@ -117,9 +119,11 @@ pub(crate) struct Replica {
     pub reads: Requests,
     /// The share of the application's recent writes or reads that failed, whichever is larger.
     pub failed_requests: f64,
-    /// Their 95th percentile, if it exceeds the limit, or else the least age of those that hang.
+    /// The 95th percentile of the application's requests, if it exceeds the limit, or else the
+    /// least age of the requests that hang.
     pub late_requests: f64,
-    /// The requests per second that pile up, if that is several times as many as it has lately served.
+    /// The rate at which overdue requests pile up, if that is several times the rate at which the
+    /// replica has lately served requests.
     pub surge: f64,
     /// The recent time of the slowest writes, by stage.
     pub slow_stages: SortedMap<String, f64>,
@@ -133,7 +137,8 @@ pub(crate) struct Operations {
     pub median: f64,
     /// The median, if it comes from many operations or has lasted for a while.
     pub steady_median: f64,
-    /// The longest one, however rare such operations are, if it alone makes a write slow.
+    /// The duration of the longest operation, however rare, if it is long enough to make a write
+    /// slow.
     pub longest: f64,
     /// Whether a pause of the process may account for the long ones.
     pub is_interrupted: bool,
@@ -145,16 +150,17 @@ pub(crate) struct Operations {
 /// The load on a replica's state machine. It is read only if some replica has long applies.
 #[derive(Debug, Default)]
 pub(crate) struct Batches {
-    /// Whether their 99th percentile exceeds its limit.
+    /// Whether the 99th percentile of the batches' durations exceeds its limit.
     pub are_slow: bool,
-    /// Whether they fill much of the time.
+    /// Whether applying the batches fills much of the time.
     pub are_busy: bool,
-    /// The entries that it applies, if either of those holds.
+    /// The entries that the replica applies. They are read only if its batches are slow or busy.
     pub entries: Work,
     /// The writes per second that succeed on this replica, and those that fail.
     pub writes: f64,
     pub failed_writes: f64,
-    /// The entries and the successful writes in the last minute without a slow batch, if that was recent.
+    /// The entries and the successful writes in the last minute without a slow batch, if that was
+    /// recent.
     pub earlier_entries: Work,
     pub earlier_writes: f64,
 }
@@ -171,7 +177,7 @@ pub(crate) struct Work {
 pub(crate) struct Requests {
     /// The 99th percentile, if it exceeds its limit because of more than a single delay.
     pub slow: f64,
-    /// It is read only for writes.
+    /// The median duration, which is read only for writes.
     pub median: f64,
     pub error_share: f64,
     /// The time per second of all successful requests, by stage.
@@ -238,13 +244,13 @@ impl ChainStatus {
     }
 }
 
-/// The counts of a node's groups. One that is 0 may be missing.
+/// The numbers of a node's groups, from its remainder. A count of 0 may have no entry.
 #[derive(Debug, Default)]
 pub(crate) struct Counts {
     pub by_condition: SortedMap<String, f64>,
-    /// The groups that it serves, by member.
+    /// The number of groups that the node serves as leader, by the ID of each of their members.
     pub served: SortedMap<String, f64>,
-    /// The groups that it leads, by silent follower.
+    /// The number of groups that the node leads, by the ID of a follower that is silent in them.
     pub awaiting: SortedMap<String, f64>,
     /// Its groups that no visible leader serves.
     pub unserved: f64,
@@ -262,12 +268,14 @@ impl Counts {
         self.unserved > 0.0 || self.most(&["leading"]) > self.most(&["serving"])
     }
 
-    /// Whether the node `id` responds in all groups that this node leads, and is in any.
+    /// Whether the node `id` is a member of some group that this node serves, and is silent in
+    /// none.
     pub fn hears(&self, id: &str) -> bool {
         self.served.contains_key(id) && !self.awaiting.contains_key(id)
     }
 
-    /// Whether a replica without series could itself be the reason for what its leader sees.
+    /// Whether one of this node's replicas is in a condition that could explain what a leader has
+    /// `seen`. The counts do not say which replica that is.
     pub fn may_hide_fault(&self, seen: &Follower) -> bool {
         self.most(if seen.is_silent() { &SILENCING } else { &SLOWING }) > 0.0
     }
@@ -291,12 +299,13 @@ pub(crate) struct Process {
     pub cluster: Vec<String>,
     /// Its `instance` label, which is empty for the local process.
     pub instance: String,
-    /// If it cannot be scraped, the values of [`Roster::group_labels`] in the groups that it had, as
-    /// far as they are known.
+    /// If it cannot be scraped, the values of [`Roster::group_labels`] in the groups that it had,
+    /// as far as they are known.
     pub groups: HashSet<Vec<String>>,
-    /// Whether it had a remainder, and so any group.
+    /// Whether it had a remainder, and so may have had a replica of any group.
     pub had_remainder: bool,
-    /// If it cannot be scraped, a rank that is higher the more recently it could.
+    /// If it cannot be scraped, a rank that is higher the more recent its last successful scrape
+    /// was.
     pub recency: u8,
     /// The seconds from its start to its newest sample, which two different clocks have measured.
     pub uptime: Option<f64>,
@@ -311,25 +320,29 @@ pub(crate) struct Process {
     pub restarts: f64,
     /// The seconds since a fleet last scraped it.
     pub age: f64,
-    /// The age of the sample that says so.
+    /// The age of the sample from which `age` was read.
     pub sample_age: f64,
     /// The share of the last seconds during which it did not run.
     pub paused: f64,
-    /// The same for the last minute. It exceeds 1 after a pause that began earlier.
+    /// The share of the last minute during which it did not run. This exceeds 1 after a pause that
+    /// began earlier.
     pub paused_in_minute: f64,
-    /// The seconds per second for which its threads ran, waited for a CPU, and waited for their quota.
+    /// The seconds per second for which its threads ran, waited for a CPU, and waited for their
+    /// quota.
     pub cpu: f64,
     pub cpu_wait: f64,
     pub throttled: f64,
     pub cpu_wait_in_minute: f64,
-    /// The most seconds for which it may have been paused in the last minute, also before its first sample.
+    /// The most seconds for which it may have been paused in the last minute, also before its first
+    /// sample.
     pub most_paused: f64,
 }
 
 #[derive(Debug)]
 pub(crate) struct Evidence {
     pub limits: Latencies,
-    /// Stretches the windows, so that a "minute" here can be several.
+    /// The scrape interval. A long one stretches the windows, so that a "minute" here can be
+    /// several.
     pub interval: Interval,
     /// The replicas of the groups that have alerts, and possibly others.
     pub replicas: Vec<Replica>,
@@ -382,7 +395,8 @@ impl Process {
 
     /// Whether this process may have had a replica in the group of `peer`.
     pub fn may_know(&self, peer: &Replica) -> bool {
-        // Its groups may be unknown, and a remainder stands for any group that peers have promoted.
+        // The process may have had any group if its groups are unknown. If it had a remainder, it
+        // may have had any group that a peer has promoted.
         let may_be_any = self.groups.is_empty() || (self.had_remainder && peer.promoted.is_some());
         may_be_equal(&self.cluster, &peer.cluster)
             && (may_be_any || self.groups.contains(&peer.group_key))
@@ -396,13 +410,14 @@ impl Follower {
 }
 
 impl Replica {
-    /// Whether its loop has lately not run while that of `leader` did. A silence that both shared is
-    /// that of an idle group.
+    /// Whether its loop has lately not run while that of `leader` did. A silence that both shared
+    /// is that of an idle group.
     pub fn was_stuck(&self, leader: &Replica) -> bool {
         self.was_stalled || self.recent_silence > leader.recent_silence + SILENCE
     }
 
-    /// Returns the stage of an unusually long append or apply that accounts for its slow or failed writes.
+    /// Returns the stage of an unusually long append or apply that accounts for its slow or failed
+    /// writes.
     pub fn stall(&self) -> Option<&'static str> {
         let least = if self.writes.slow > 0.0 {
             SILENCE.min(STALL_SHARE * self.writes.slow)
@@ -469,11 +484,13 @@ impl Evidence {
     /// Returns the age of a replica's series in seconds.
     pub fn age(&self, replica: &Replica) -> f64 {
         match self.process_of(replica) {
-            // They were relayed together with the age that they had by then.
+            // A fleet relayed the series together with their age at that time, so the two ages add
+            // up.
             Some(process) if process.sample_age == replica.sample_age => {
                 replica.sample_age + process.age
             }
-            // A fleet's history has them at the time of the scrape, until it repeats them.
+            // A fleet's history stores the series at the time of the scrape, and later repeats them
+            // with newer times. So take the larger age.
             Some(process) if process.age >= late::RECENT.as_secs_f64() => {
                 replica.sample_age.max(process.age)
             }
@@ -491,7 +508,8 @@ impl Evidence {
     }
 
     /// Returns the keys of the processes with this `instance` whose cluster agrees with `labels`.
-    /// Without `labels`, any cluster does, as for a fleet's series, whose targets have unique names.
+    /// Without `labels`, any cluster does, as for a fleet's series, whose targets have unique
+    /// names.
     pub fn processes_at(
         &self,
         instance: &str,
@@ -565,8 +583,8 @@ impl Evidence {
         found.pop().filter(|_| found.is_empty())
     }
 
-    /// Whether the node `id` responds to that of `leader` in any group. The link then works, and a group in which
-    /// it is silent may not exist there yet, or any more.
+    /// Whether the node `id` responds to the node of `leader` in any group. If so, the link works.
+    /// A group in which `id` is silent may then not exist on that node yet, or any more.
     pub fn is_heard_by(&self, leader: &Replica, id: &str) -> bool {
         let Some((_, counts)) = self.remainder(&leader.cluster, &leader.id) else { return false };
         let of = |groups: &SortedMap<String, f64>| groups.get(id).copied().unwrap_or_default();

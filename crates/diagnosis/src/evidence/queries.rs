@@ -15,16 +15,16 @@ use tachometer_query::{Labels, QueryError};
 
 /// The ranges over which rates are taken. The first one that holds two samples is used.
 const WINDOWS: [&str; 3] = ["15s", "50s", "2m"];
-/// The share of the time that operations must fill so that their 99th percentile is more than chance.
+/// Operations must fill this share of the time for their 99th percentile to be more than chance.
 pub(crate) const FREQUENT_SHARE: f64 = 0.1;
 
 /// A scrape that fails within this many seconds was refused, and has not timed out.
 const AT_ONCE: f64 = 0.9;
 
-/// The seconds between two turns of a loop that are negligible.
+/// A loop's silence of up to this many seconds between two turns is negligible.
 const USUAL_LOOP_SILENCE: f64 = 1.0;
 
-/// The most by which a bucket's bound exceeds a duration in it.
+/// The largest factor by which a bucket's upper bound exceeds a duration in that bucket.
 const BUCKET_RATIO: f64 = 2.5;
 /// The median of this many operations is more than chance, however long their window is.
 const MANY_OPERATIONS: u32 = 15;
@@ -36,7 +36,8 @@ const SLOW_ROUND_TRIP_RATIO: f64 = 2.0;
 
 /// The quantile that stands for the fastest round trips since a node started.
 const FASTEST: f64 = 0.001;
-/// Links have always been slow if those took this share of the limit.
+/// A leader's links have always been slow if even its fastest round trips took this share of the
+/// limit.
 const ALWAYS_SLOW_SHARE: f64 = 0.5;
 
 /// Joins the expressions for each of [`WINDOWS`].
@@ -48,7 +49,8 @@ fn rate(counter: &str) -> String {
     recent(|window| format!("rate({counter}[{window}])"))
 }
 
-/// Returns a query for the series of `gauge` that exceeded `limit` in one of their last few samples.
+/// Returns a query for the series of `gauge` that exceeded `limit` in one of their last few
+/// samples.
 fn lately_above(gauge: &str, limit: f64) -> String {
     format!(
         "(max_over_time({gauge}[20s]) > {limit} \
@@ -56,13 +58,14 @@ fn lately_above(gauge: &str, limit: f64) -> String {
     )
 }
 
-/// Returns a query for the growth of a counter within `window`, which `increase` would extrapolate.
+/// Returns a query for the growth of a counter within `window`. Unlike `increase`, it does not
+/// extrapolate.
 fn growth(counter: &str, window: &str) -> String {
     format!("({counter} - min_over_time({counter}[{window}]))")
 }
 
-/// Returns a query for a quantile of a native or classic histogram in `range`, such as `[1m]`. `histogram`
-/// may end with label matchers.
+/// Returns a query for a quantile of a native or classic histogram in `range`, such as `[1m]`.
+/// `histogram` may end with label matchers.
 pub(crate) fn quantile_in(quantile: f64, histogram: &str, range: &str) -> String {
     let (name, matchers) = histogram.split_at(histogram.find('{').unwrap_or(histogram.len()));
     format!(
@@ -71,7 +74,8 @@ pub(crate) fn quantile_in(quantile: f64, histogram: &str, range: &str) -> String
     )
 }
 
-/// Returns a query for the values of `quantile` that exceed `limit` by a count, not by interpolation.
+/// Returns a query for the values of `quantile` that exceed `limit`. The comparison is made at a
+/// bucket bound, so that interpolation cannot decide it.
 pub(crate) fn beyond(quantile: &str, limit: f64) -> String {
     match guarded_comparison(quantile, limit) {
         Some(guarded) => format!("({guarded})"),
@@ -96,7 +100,8 @@ pub(crate) fn rate_in(part: &str, histogram: &str, window: &str) -> String {
     change_in("rate", part, histogram, window)
 }
 
-/// Returns a query that applies `function` to the `sum` or `count` of a native or classic histogram.
+/// Returns a query that applies `function` to the `sum` or `count` of a native or classic
+/// histogram.
 fn change_in(function: &str, part: &str, histogram: &str, window: &str) -> String {
     format!(
         "(histogram_{part}({function}({histogram}[{window}])) or {function}({histogram}_{part}[{window}]))"
@@ -150,7 +155,8 @@ impl Evidence {
         Ok(())
     }
 
-    /// Like [`Self::of_process`], for the series of a fleet, which have the fleet's own cluster labels.
+    /// Like [`Self::of_process`], for the series of a fleet, which have the fleet's own cluster
+    /// labels.
     fn of_target(
         &mut self,
         run: Run<'_>,
@@ -175,7 +181,8 @@ impl Evidence {
         }
     }
 
-    /// Reads what has become of the processes of the `absent` replicas, according to a fleet or to Prometheus.
+    /// Reads what has become of the processes of the `absent` replicas, according to a fleet or to
+    /// Prometheus.
     pub fn read_targets(&mut self, absent: &[Labels], run: Run<'_>) -> Result<(), QueryError> {
         use ScrapeFailure::{NoResponse, Other, Refused};
         for labels in absent {
@@ -187,7 +194,8 @@ impl Evidence {
         if !absent.is_empty() {
             let bare = "up == 1 unless on (instance, job) raft_node_info";
             self.of_process(run, bare, |process, _| process.lacks_node = true)?;
-            // While a scrape hangs, all series of its target can expire before it has failed.
+            // Skip a target whose process series have vanished too. While a scrape hangs, all
+            // series of its target can expire before the scrape has failed.
             let bare = "fleet_target_up == 1 and fleet_target_failure == 0 unless on (instance) raft_node_info \
                         unless on (instance) (last_over_time(process_start_time_seconds[1m]) unless process_start_time_seconds)";
             self.of_target(run, bare, |process, _| process.lacks_node = true)?;
@@ -207,7 +215,8 @@ impl Evidence {
             );
             self.of_process(run, &at_once, |process, _| process.failure = Some(Refused))?;
         }
-        // A process with series of its own has better labels.
+        // Add a fleet's target only if its process is not known yet. A process's own series have
+        // better labels.
         let mut targets = run("fleet_target_node")?;
         targets
             .retain(|(labels, _)| self.processes_at(&label(labels, "instance"), None).is_empty());
@@ -242,8 +251,8 @@ impl Evidence {
         read("count_over_time(up[50s]) - sum_over_time(up[50s]) > 1", |process, _| {
             process.was_unscraped = true
         })?;
-        // A process that has kept its start time was not down, whatever became of its scrapes. Nor was one
-        // that was first scraped after a pause.
+        // A failed scrape does not count as downtime if the process has kept its start time, or was
+        // first scraped after a pause.
         let start = "process_start_time_seconds";
         read(
             &format!(
@@ -259,7 +268,8 @@ impl Evidence {
         read(&format!("changes({start}[35s]) > 0"), |process, _| process.was_down = true)?;
         read("changes(process_start_time_seconds[2m])", |process, value| process.restarts = value)?;
         read(&rate("process_paused_seconds_total"), |process, value| process.paused = value)?;
-        // A long pause leaves a gap in the samples, over which there is no rate.
+        // A long pause leaves a gap in the samples, over which `rate` has no result. So compare
+        // with the last sample before the minute.
         let paused = "process_paused_seconds_total";
         let since_gap = format!("({paused} - last_over_time({paused}[1h] offset 1m)) / 60");
         read(&format!("{since_gap} > 0 or rate({paused}[1m])"), |process, value| {
@@ -285,7 +295,8 @@ impl Evidence {
         read("time() - timestamp(raft_node_info)", |replica, _, value| replica.sample_age = value)?;
         read("raft_running == 0", |replica, _, _| replica.is_stopped = true)?;
         read("resets(raft_running[1m]) > 0", |replica, _, value| replica.stops = value)?;
-        // The series of a promoted group begin with its trouble.
+        // Exclude promoted replicas: their series begin when their trouble does, not when they
+        // start.
         read(
             &format!(
                 "raft_running == 1 unless raft_running offset 10s == 1 \
@@ -407,8 +418,9 @@ impl Evidence {
         Ok(())
     }
 
-    /// Drops the rare long operations that a pause of their process may have interrupted. Such an
-    /// operation can end a sample after its pause was counted, and then outlasts it in every window.
+    /// Discounts the rare long operations that a pause of their process may have interrupted. Such
+    /// an operation can end one sample after the pause was counted, so it stays in each window
+    /// after the pause has left it.
     fn discount_pauses(&mut self) {
         for index in 0..self.replicas.len() {
             let Some(process) = self.process_of(&self.replicas[index]) else { continue };
@@ -434,7 +446,8 @@ impl Evidence {
             replica.chain =
                 Some(Box::new(ChainStatus { own: Conduct::of(value), ..ChainStatus::default() }));
         })?;
-        // Without any replicas, the caller wants to learn all queries.
+        // Skip these queries if no replica is in a chain. With no replicas at all, run them,
+        // because `evidence_queries` lists all queries that way.
         if !self.replicas.is_empty() && self.replicas.iter().all(|it| it.chain.is_none()) {
             return Ok(());
         }
@@ -567,7 +580,8 @@ impl Evidence {
             "timestamp({heartbeat}) - ({heartbeat} > 0) unless raft_follower_silence_seconds"
         );
         self.of_replica(run, &by_clock, add)?;
-        // A leader that serves has just had a response. If it seems not to, its clock is off.
+        // A serving leader has just had a response. If all of its followers seem silent, its clock
+        // is off, so correct their silences by that skew.
         for leader in self.replicas.iter_mut().filter(|it| it.is_serving && it.voters > 1.0) {
             let least = leader.followers.values().map(|follower| follower.silence).reduce(f64::min);
             if let Some(skew) = least.filter(|least| least.abs() > SILENCE) {
@@ -602,9 +616,10 @@ impl Evidence {
             "raft_follower_matched_index < ignoring (follower) group_left () raft_purged_index",
             |follower, _| follower.needs_snapshot = true,
         )?;
-        // A snapshot can fail for many reasons besides the network.
+        // Ignore failed snapshots, which have many causes besides the network.
         let share = |rate, window| error_share("!=\"install_snapshot\"", rate, window);
-        // A lossy link can go without errors from one sample to the next.
+        // Use the errors between the last two samples, or else those of the last 5 s. A lossy link
+        // can go without errors from one sample to the next.
         let (latest, recent) = (share("irate", "2m"), share("rate", "5s"));
         read(&format!("{latest} > {ERROR_SHARE} or {recent}"), |follower, value| {
             follower.error_share = value
@@ -628,7 +643,8 @@ impl Evidence {
     }
 
     fn read_counts(&mut self, run: Run<'_>) -> Result<(), QueryError> {
-        // Without any replicas, the caller wants to learn all queries.
+        // Skip these queries if no groups share their series. With no replicas at all, run them,
+        // because `evidence_queries` lists all queries that way.
         if !self.replicas.is_empty() && !self.roster.has_remainder() {
             return Ok(());
         }
@@ -637,7 +653,8 @@ impl Evidence {
         })?;
         self.of_replica(run, "raft_node_state{remainder!=\"\"}", |remainder, labels, _| {
             remainder.members.insert(id_of(labels).to_owned());
-            // Only the series of one group tell a slow state machine from large batches.
+            // Do not judge a remainder's applies. Telling a slow state machine from large batches
+            // needs the series of a single group.
             remainder.applies.slow = 0.0;
         })?;
         let unserved = unserved_groups(&self.roster.roles.nodes());
@@ -660,7 +677,8 @@ impl Evidence {
     }
 }
 
-/// Forgets the writes and executions that are slow for a Raft client, but not for views with this `timeout`.
+/// Forgets the writes and executions that are slow for a Raft client, but not for views with this
+/// `timeout`.
 fn apply_view_limits(replica: &mut Replica, timeout: f64) {
     for (name, operations, limit) in [
         ("log_write", &mut replica.appends, limits::write(timeout)),

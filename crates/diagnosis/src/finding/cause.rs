@@ -1,4 +1,5 @@
-//! The causes that a diagnosis can state. The [checks](crate::checks) hold the evidence that each one needs.
+//! The causes that a diagnosis can state. The [checks](crate::checks) hold the evidence that each
+//! one needs.
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct FaultCause {

@@ -21,7 +21,7 @@ pub(crate) enum Reason {
     FullStorage(f64),
     CutOff,
     HearsNobody,
-    /// It hears from only this power.
+    /// The validator hears from only this share of the power.
     HearsFew(f64),
     /// It hears the others, but they do not hear it.
     Unheard,
@@ -138,7 +138,8 @@ pub(crate) struct Fault {
 }
 
 impl Fault {
-    /// A cause that has passed is a current fault for as long as its symptom lasts.
+    /// Returns the fault's strength. It is at least `Slow` while a symptom lasts, even if the cause
+    /// has passed.
     pub fn strength(&self) -> Strength {
         match self.symptom {
             Some(_) => self.reason.strength().max(Slow),
@@ -172,7 +173,8 @@ pub(crate) enum Halt<'a> {
 }
 
 impl Halt<'_> {
-    /// `age` is that of the last commit in the chain of `replica`.
+    /// Returns the finding about the halt of `replica`'s chain, whose last commit is `age` seconds
+    /// old.
     pub fn finding(self, replica: &Replica, age: f64) -> Finding {
         let age = duration(age);
         let (cause, why) = match self {
@@ -205,7 +207,7 @@ impl Halt<'_> {
     }
 }
 
-/// Small validators must not seem to have no power.
+/// Formats a share of the power. A small share is not rounded to 0 %.
 fn share(power: f64) -> String {
     if power < 0.01 { "under 1 %".to_owned() } else { percent(power) }
 }

@@ -11,7 +11,8 @@ const MAX_REPLICAS: usize = 7;
 
 /// Returns one line for the faulty process, and one for each replica of `group`.
 pub(crate) fn facts(evidence: &Evidence, finding: &Finding, group: Option<usize>) -> Vec<String> {
-    // A node that only its peers report has no instance, and neither has this process.
+    // Skip the process of a node that only its peers report. Its `instance` is empty, and so would
+    // match the local process.
     let is_visible = |node: &&Node| {
         !node.instance.is_empty() || evidence.replicas.iter().any(|it| it.id == node.id)
     };

@@ -31,7 +31,7 @@ pub(crate) enum Strength {
 pub(crate) enum Storage {
     Log,
     StateMachine,
-    /// A `Ready` loop does not time them apart.
+    /// The log or the state machine: a `Ready` loop does not time them separately.
     Either,
 }
 
@@ -55,17 +55,19 @@ pub(crate) enum LinkProblem {
     Errors(f64),
 }
 
-/// What was timed of a node that is seen to run.
+/// The timing of a running node's appends, which a sentence cites to show that its disk works.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Running {
     Untimed,
     Appends { median: f64, includes_flush: bool },
 }
 
-/// Displays as the rest of a sentence that begins with the node's name.
+/// What is wrong with one node. Displays as the rest of a sentence that begins with the node's
+/// name.
 #[derive(Clone, Debug)]
 pub(crate) enum NodeFault {
-    // What the scrapes and the series of its process show. An `age` is 0 if it is unknown.
+    // Faults that show in the scrapes and the series of the node's process. An `age` is 0 if it is
+    // unknown.
     Unscraped { failure: ScrapeFailure, age: f64 },
     UnscrapedButHeard { age: f64 },
     Restarts { count: f64, interval: Interval },
@@ -76,7 +78,7 @@ pub(crate) enum NodeFault {
     WasDown,
     WasUnscraped,
 
-    // What its own series show.
+    // Faults that show in the node's own Raft series.
     NotRunning,
     StoppedInSomeGroups,
     OutOfSpace,
@@ -95,7 +97,7 @@ pub(crate) enum NodeFault {
     WritesWaitForLog,
     WritesWaitForApply,
 
-    // What shows between it and the other nodes.
+    // Faults that show between the node and its peers.
     NotInMembership { leader: String },
     LeadsAnotherMembership { leader: String },
     CutOff { running: Running, leader: String, time: f64 },
@@ -142,7 +144,7 @@ impl NodeFault {
             Self::WasPaused(_) => (PAUSED, Recovered),
             Self::WasDown => (DOWN, Recovered),
             Self::WasUnscraped | Self::HadSilentLoop => (UNKNOWN, Recovered),
-            // Groups come and go, so any other fault of the node says more.
+            // Groups are stopped routinely, so rank this below any other fault of the node.
             Self::StoppedInSomeGroups => (DOWN, Undecided),
             Self::OutOfSpace | Self::DiskFailed => (DISK, Gone),
             Self::CorruptData | Self::StateMachineFailed => (STATE_MACHINE, Gone),
@@ -317,7 +319,7 @@ impl Display for NodeFault {
     }
 }
 
-/// Only a fleet says how old its last scrape is.
+/// Says that a node cannot be scraped, and for how long if `age` is known. Only a fleet reports it.
 fn unscraped(age: f64) -> String {
     if age == 0.0 {
         return "cannot be scraped".to_owned();
@@ -431,21 +433,21 @@ impl Display for Running {
 /// What is wrong with a group without being the fault of one node. Displays as a sentence.
 #[derive(Clone, Debug)]
 pub(crate) enum GroupFault {
-    // It has no steady leader.
+    // The group has no steady leader.
     NodesKeepStopping { stops: f64, interval: Interval },
     Elections { elections: Elections, lost_appends: f64 },
     UnseenMembers { members: Vec<String>, targets: Vec<String>, all_refuse: bool },
     SilentLoops,
     AloneWithoutQuorum,
 
-    // Its leader has trouble with its followers.
+    // The group's leader has trouble with its followers.
     CutLink { leader: String, follower: String, reached: String },
     AlwaysSlowLinks(LinkProblem),
     FailingNetwork { leader: String, followers: Vec<String> },
     TroubleReaching { leader: String, followers: Vec<String> },
     TroubleAfterStall { leader: String, followers: Vec<String> },
 
-    // All of its nodes are short of something.
+    // All of the group's nodes are short of capacity.
     Starved { on_leader: Starvation },
     Overload { commit_rate: f64, saturation: Saturation, harm: Harm },
     Collapse { commit_rate: f64, busy_share: f64, error_share: f64 },
@@ -533,7 +535,8 @@ impl GroupFault {
         match self {
             Self::NodesKeepStopping { .. } => RESTARTS,
             Self::Elections { lost_appends: 0.0, .. } => ELECTIONS,
-            // Any further target may be another service, and then so may each of them.
+            // Say `down` only if there are as many dead targets as missing members. With more, some
+            // target is another service, and it is not known which.
             Self::UnseenMembers { members, targets, all_refuse: true }
                 if targets.len() == members.len() =>
             {

@@ -61,7 +61,7 @@ enum Statement {
         count: usize,
         example: Box<Finding>,
     },
-    /// A [chain] words its own faults, once it has weighed them.
+    /// The finished sentence about a [chain] or one of its validators.
     Chain(String),
 }
 
@@ -79,7 +79,8 @@ impl Node {
         self.finding_with(fault.cause(), fault.strength(), Statement::Node(self.clone(), fault))
     }
 
-    /// `predicate` is the rest of a sentence that begins with the validator's name.
+    /// Returns a finding about this node as a validator. `predicate` is the rest of a sentence that
+    /// begins with the validator's name.
     pub fn validator_finding(
         self,
         cause: FaultCause,
@@ -128,7 +129,8 @@ impl Finding {
         Finding::of_group(replica, GroupFault::Unexplained(known))
     }
 
-    /// Like [`Self::unexplained`], for an alert that may have outlasted its cause. Any other finding says more.
+    /// Like [`Self::unexplained`], for an alert that may have outlasted its cause. The finding has
+    /// the lowest strength, so that any other one replaces it.
     pub fn lingering(replica: &Replica, known: Unexplained) -> Finding {
         Finding::unexplained(replica, known).with_strength(Strength::Undecided)
     }
@@ -171,8 +173,8 @@ impl Finding {
     }
 }
 
-/// Returns the finding to show for each subject: the strongest one, or one for the whole cluster if all
-/// of its nodes have the same.
+/// Returns the finding to show for each subject: the strongest one, or one for the whole cluster if
+/// all of its nodes have the same.
 pub(crate) fn merge(
     evidence: &Evidence,
     findings: &mut dyn Iterator<Item = &Finding>,
@@ -205,12 +207,14 @@ pub(crate) fn merge(
         // The example is a node that is still at fault, if there is one.
         let first = nodes.values().flatten().min_by_key(|it| it.strength == Strength::Recovered);
         let Some(&first) = first else { continue };
-        // Nodes that have each stopped one of their groups are not all down.
+        // An undecided finding with a cause does not count. Otherwise nodes that have each stopped
+        // one group would be reported as all down.
         let is_decided = |it: &Finding| it.strength != Strength::Undecided || it.cause == UNKNOWN;
         let is_same = |other: &Option<&Finding>| {
             other.is_some_and(|it| it.cause == first.cause && is_decided(it))
         };
-        // A dead process may belong to replicas that were not read, or that have other labels.
+        // Say "all nodes" only if all are known. Without a count of voters, a dead process may
+        // belong with replicas that were not read, or that have other labels.
         let is_complete = if voters > 0.0 {
             nodes.len() as f64 >= voters
         } else {

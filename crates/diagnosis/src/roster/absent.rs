@@ -8,8 +8,8 @@ use tachometer_catalogue::unbundled::roster::KNOWN_NODES;
 use tachometer_query::{Labels, QueryError};
 use tachometer_support::late::MEMORY_HOURS;
 
-/// Returns the last identities of the replicas on the targets that have none now, unless they were removed.
-/// This needs none of the rules.
+/// Returns the last `raft_node_info` labels of the replicas whose targets are down or no longer
+/// export that series, unless the replicas were removed. This works without the rules.
 pub(crate) fn replicas(run: Run<'_>) -> Result<Vec<Labels>, QueryError> {
     let earlier = format!("last_over_time(raft_node_info[{MEMORY_HOURS}h])");
     let mut absent = Vec::new();
@@ -26,8 +26,8 @@ pub(crate) fn replicas(run: Run<'_>) -> Result<Vec<Labels>, QueryError> {
     Ok(absent.into_iter().map(|(labels, _)| labels).collect())
 }
 
-/// Returns the clusters that have left service discovery, and the groups that have left their processes,
-/// without evidence of their removal.
+/// Returns the clusters that have left service discovery, and the groups that have left their
+/// processes, without evidence of their removal.
 pub(crate) fn vanished(roles: &Roles, run: Run<'_>) -> Result<Vec<Labels>, QueryError> {
     let (nodes, cluster, groups) =
         (roles.nodes(), roles.clusters().join(", "), GROUP_LABELS.join(", "));
@@ -37,7 +37,8 @@ pub(crate) fn vanished(roles: &Roles, run: Run<'_>) -> Result<Vec<Labels>, Query
         "group by ({cluster}, {groups}) ({grouped}) unless on ({cluster}, {groups}) raft_commit_index"
     ))?;
     if !run("count(up)")?.is_empty() {
-        // The series of a promoted group end while it runs, so its node's remainder stands for it.
+        // Prefer a node's remainder to its other series. The series of a promoted group end when it
+        // is demoted, although the group still runs.
         let remainder =
             format!("last_over_time(raft_node_info{{remainder!=\"\"}}[{MEMORY_HOURS}h])");
         vanished.extend(run(&format!(
@@ -50,7 +51,8 @@ pub(crate) fn vanished(roles: &Roles, run: Run<'_>) -> Result<Vec<Labels>, Query
     Ok(vanished.into_iter().map(|(labels, _)| labels).collect())
 }
 
-/// Returns a sentence for each group that has fallen apart, or has lost entries that it had committed.
+/// Returns a sentence for each group that has fallen apart, or has lost entries that it had
+/// committed.
 pub(crate) fn discontinuities(roles: &Roles, run: Run<'_>) -> Result<Vec<String>, QueryError> {
     let [divided, behind] = continuity::without_rules(&roles.nodes());
     let mut sentences = Vec::new();

@@ -1,7 +1,8 @@
 //! Finds the roles of labels from the IDs and the memberships of the replicas.
 //!
-//! If a replica's group lacks a member, and a replica elsewhere has that ID and is short of the first,
-//! then the labels in which the two differ separate nodes. No role is kept that gives a group an ID twice.
+//! Suppose that a replica lists a member that its group lacks, and that a replica in another group
+//! has that member's ID and lacks the first replica. The two then belong to one group, and the
+//! labels in which they differ separate nodes. A role is rejected if it gives a group one ID twice.
 
 use super::roles::{Roles, USUAL_NODE_LABELS, id_of, is_identity};
 use crate::{Run, Samples};
@@ -14,7 +15,8 @@ use tachometer_support::sorted_map::SortedMap;
 /// The most missing members that are looked for. Each search reads all replicas.
 const MAX_SEARCHES: usize = 32;
 
-/// The labels of nodes that are places, which can also hold a whole cluster.
+/// The labels that name a place. They usually separate nodes, but a place can also hold a whole
+/// cluster.
 const FAILURE_DOMAINS: [&str; 4] = ["zone", "az", "availability_zone", "rack"];
 
 type Key<'a> = Vec<(&'a str, &'a str)>;
@@ -67,14 +69,15 @@ impl<'a> Inference<'a> {
         let may_divide = |name| {
             FAILURE_DOMAINS.contains(&name) && Self::are_disjoint(roles, name, states).is_none()
         };
-        // Replicas with the same ID are never joined, whatever they list.
+        // Memberships cannot matter if all replicas have one ID, because such replicas are never
+        // joined.
         let has_several_ids = self.replicas.iter().any(|it| id_of(it) != id_of(self.replicas[0]));
         let is_open = |name| !roles.is_node(name) || may_divide(name);
         has_several_ids && self.varying().into_iter().any(is_open)
     }
 
-    /// Whether the memberships in the `place`s of a group share no ID, or `None` if no group has
-    /// memberships in two.
+    /// Whether a group's replicas under different values of the label `place` list no ID in common.
+    /// Returns `None` if no group has memberships under two values.
     fn are_disjoint(roles: &Roles, place: &str, states: &Samples) -> Option<bool> {
         let mut groups: HashMap<Key<'_>, SortedMap<_, BTreeSet<_>>> = HashMap::new();
         for (mut labels, ids) in members(states).into_iter().filter(|(_, ids)| ids.len() > 1) {
@@ -91,8 +94,9 @@ impl<'a> Inference<'a> {
             .min()
     }
 
-    /// Returns the roles, and a sentence about labels that remain undecided. `states` are the samples of
-    /// `raft_node_state`. The `earlier` roles stay, because the replicas that showed them may have gone.
+    /// Returns the roles, and a sentence about labels that remain undecided. `states` are the
+    /// samples of `raft_node_state`. The `earlier` roles stay, because the replicas that showed
+    /// them may have gone.
     pub fn roles(&self, earlier: &Roles, states: &Samples) -> (Roles, Option<String>) {
         let is_present = |name: &&str| self.replicas.iter().any(|it| it.get(name).is_some());
         let usual =
@@ -119,7 +123,8 @@ impl<'a> Inference<'a> {
         }
         let kept = earlier.node.iter().map(String::as_str);
         let kept = sort::inserted(kept.filter(|name| roles.leaves_open(name)));
-        // They may also be wrong, if only some of the replicas were visible then.
+        // Try both with and without the earlier roles, and keep the result with fewer groups. The
+        // earlier roles may be wrong, if only some of the replicas were visible then.
         let starts = [self.joined(&roles, &kept), Some(roles)].into_iter().flatten();
         let completed = starts.map(|roles| self.completed(roles, states));
         let (roles, undecided) =
@@ -143,7 +148,8 @@ impl<'a> Inference<'a> {
         }))
     }
 
-    /// Returns a sentence about a label with which the `roles` may split one BFT chain into several.
+    /// Returns a sentence about a label with which the `roles` may split one BFT chain into
+    /// several.
     pub fn divided_chain(&self, roles: &Roles, run: Run<'_>) -> Result<Option<String>, QueryError> {
         for name in self.varying() {
             if !roles.is_node(name) && may_divide_a_chain(name, run)? {
@@ -156,8 +162,8 @@ impl<'a> Inference<'a> {
         Ok(None)
     }
 
-    /// Joins the replicas with their missing members, and returns the labels that still keep some apart. Two
-    /// clusters can have the same IDs, so the choice that leaves the fewest groups wins.
+    /// Joins the replicas with their missing members, and returns the labels that still keep some
+    /// apart. Two clusters can have the same IDs, so the choice that leaves the fewest groups wins.
     fn completed(&self, mut roles: Roles, states: &Samples) -> (Roles, Option<BTreeSet<&'a str>>) {
         loop {
             let found = self.separators(&roles, states);
@@ -176,7 +182,8 @@ impl<'a> Inference<'a> {
             .then_some(joined)
     }
 
-    /// Returns the sets of labels that keep replicas from their missing members, the smallest first.
+    /// Returns the sets of labels that keep replicas from their missing members, the smallest
+    /// first.
     fn separators(&self, roles: &Roles, states: &Samples) -> Vec<BTreeSet<&'a str>> {
         let members = members(states);
         if members.is_empty() {
@@ -195,7 +202,8 @@ impl<'a> Inference<'a> {
             for &other in self.replicas.iter().filter(|it| id_of(it) == id && lacks(it, own_id)) {
                 let names: BTreeSet<_> =
                     sort::inserted(differences(replica, other).filter(|it| !roles.is_node(it)));
-                // The membership of a dead replica is not known.
+                // Accept `other` if it lists this replica, or if it is dead and its membership is
+                // unknown.
                 let agrees =
                     members.get(&replica_key(other)).is_none_or(|ids| ids.contains(own_id));
                 if agrees && names.iter().all(|name| roles.leaves_open(name)) {
@@ -207,8 +215,9 @@ impl<'a> Inference<'a> {
     }
 }
 
-/// Whether a validator is reported under several values of the label `name`, while no node runs under several.
-/// Few of a chain's nodes are visible, so this cannot tell one chain from two with the same validators.
+/// Whether a validator is reported under several values of the label `name`, while no node runs
+/// under several. Few of a chain's nodes are visible, so this cannot tell one chain from two with
+/// the same validators.
 fn may_divide_a_chain(name: &str, run: Run<'_>) -> Result<bool, QueryError> {
     let mut repeats = |id: &str, series: &str| {
         let query = format!("count(count by ({id}) (group by ({id}, {name}) ({series})) > 1)");
@@ -221,7 +230,7 @@ fn may_divide_a_chain(name: &str, run: Run<'_>) -> Result<bool, QueryError> {
 /// Returns the labels in which two replicas differ, some of them twice.
 fn differences<'a>(a: &'a Labels, b: &'a Labels) -> impl Iterator<Item = &'a str> {
     let names = a.iter().chain(b.iter()).map(|(name, _)| name);
-    // A name that a query would have to quote gets no role.
+    // Skip a name that a query would have to quote. Such a label gets no role.
     names.filter(|name| !is_identity(name) && a.get(name) != b.get(name) && is_label_name(name))
 }
 
@@ -293,7 +302,8 @@ mod tests {
         }
     }
 
-    /// In each site, the two clusters have different IDs, and so look like parts of one.
+    /// The two clusters have different IDs in each site, so there they look like parts of one
+    /// cluster.
     #[test]
     fn clusters_that_share_their_sites_stay_apart_whichever_nodes_are_seen_first() {
         let all = Vec::from_iter((0..6).map(|n| {

@@ -1,7 +1,8 @@
 //! Who should be there? The clusters, groups and nodes, for the rules, the fleet and the diagnosis.
 //!
-//! [`roles`] say which labels tell them apart. The operator can give those, and [`inference`] finds the
-//! others. By [`absent`], a node is expected until there is evidence of its removal.
+//! [`roles`] says which labels tell clusters, groups and nodes apart. The operator can configure
+//! the roles, and [`inference`] finds the others. [`absent`] expects a node until there is evidence
+//! of its removal.
 
 pub(crate) mod absent;
 mod inference;
@@ -17,15 +18,16 @@ use tachometer_catalogue::labels::{GROUP_LABELS, REPLICA_LABELS};
 use tachometer_query::{Labels, QueryError};
 use tachometer_support::sort;
 
-/// Finds the relays. Only a relay has these series about other processes, whereas any process may
-/// give its series an `instance` label of its own.
+/// A query for the [`Relays`]. It uses series that only a relay has about other processes.
+/// `exported_instance` alone proves nothing, since any process may set its own `instance` label.
 pub(crate) const RELAYS: &str = "group by (instance) (up{exported_instance!=\"\"} \
                                  or fleet_target_age_seconds{exported_instance!=\"\"})";
 
 #[derive(Debug, Default)]
 pub(crate) struct Roster {
     pub roles: Roles,
-    /// Names the labels whose role the series leave open, and the setting.
+    /// A sentence that names the labels whose role cannot be inferred, and the setting that decides
+    /// it.
     pub ambiguity: Option<String>,
     /// Whether a change of a membership could change the roles.
     pub needs_memberships: bool,
@@ -33,7 +35,7 @@ pub(crate) struct Roster {
     pub cluster_labels: Vec<String>,
     /// The labels of each replica's `raft_node_info`.
     pub identities: Vec<Labels>,
-    /// One of those for each process and Raft ID.
+    /// One of the `identities` for each process and Raft ID.
     pub processes: Vec<Labels>,
     /// The last identities of the replicas that should be there, and are not.
     pub absent: Vec<Labels>,
@@ -99,7 +101,8 @@ impl Roster {
         self.clusters.contains(cluster) || (is_unlabelled && !self.clusters.is_empty())
     }
 
-    /// Identifies a node across groups: by its cluster and process, and its ID if those do not suffice.
+    /// Identifies a node across groups: by its cluster and process, and its ID if those do not
+    /// suffice.
     pub fn node_key(&self, cluster: &[String], id: &str, instance: &str) -> Vec<String> {
         let needs_id = instance.is_empty() || self.shared_processes.contains(instance);
         let own = [instance].into_iter().chain(needs_id.then_some(id));
@@ -111,7 +114,9 @@ impl Roster {
         let names = identities.iter().flat_map(|labels| labels.iter().map(|(name, _)| name));
         let mut replica_labels = BTreeSet::new();
         replica_labels.extend(names.filter(|name| !is_identity(name)));
-        // If an ID occurs twice in a group, each process has groups of its own.
+        // Identify a group by the labels that do not separate nodes. If an ID would then occur
+        // twice in a group, include the labels of processes, so that each process has groups of its
+        // own.
         let local: Vec<&str> =
             replica_labels.iter().copied().filter(|name| !REPLICA_LABELS.contains(name)).collect();
         let own = local.iter().copied().filter(|name| !roles.is_node(name)).collect();
@@ -122,7 +127,8 @@ impl Roster {
                 .all(|labels| seen.insert((values::<&str>(labels, names), id_of(labels))))
         };
         let mut group_labels = Some(own).filter(has_unique_ids).unwrap_or(local);
-        // Only the replicas that are absent may have these.
+        // Add the usual labels of clusters and groups that no visible replica has. An absent one
+        // may.
         let usual = cluster_labels.iter().map(String::as_str).chain(GROUP_LABELS);
         group_labels.extend(usual.filter(|name| !replica_labels.contains(name)));
 
@@ -163,8 +169,8 @@ impl Roster {
     }
 }
 
-/// The `instance` labels of the targets that relay other processes' series, such as Prometheus's `/federate`
-/// or a fleet. Those processes have their own name in `exported_instance`.
+/// The `instance` labels of the targets that relay other processes' series, such as Prometheus's
+/// `/federate` or a fleet. Those processes have their own name in `exported_instance`.
 #[derive(Debug, Default)]
 pub(crate) struct Relays(HashSet<String>);
 

@@ -1,7 +1,7 @@
 //! Which labels separate clusters, and which separate the nodes of a group.
 //!
-//! A label without a role separates groups. If that is wrong, a lost node pages, whereas the opposite
-//! mistake would let a healthy cluster hide a dead one.
+//! A label without a role is taken to separate groups. That is the safer mistake: at worst, a
+//! single lost node pages. Wrongly merging groups would let a healthy cluster hide a dead one.
 
 use std::collections::BTreeSet;
 use tachometer_catalogue::labels::{
@@ -13,7 +13,8 @@ use tachometer_query::{Labels, METRIC_NAME};
 /// The recorded series with the operator's setting, in the labels `label` and `role`.
 pub const ROLE_SERIES: &str = "raft:label_role:info";
 
-/// Further labels that Kubernetes and people usually give to each node, or change in a rolling update.
+/// Further labels that Kubernetes and people usually give to each node, or change in a rolling
+/// update.
 pub(super) const USUAL_NODE_LABELS: [&str; 13] = [
     "app_kubernetes_io_version",
     "apps_kubernetes_io_pod_index",
@@ -30,7 +31,7 @@ pub(super) const USUAL_NODE_LABELS: [&str; 13] = [
     "statefulset_kubernetes_io_pod_name",
 ];
 
-/// The labels that have another role than in the bundles' alerts. None has both.
+/// The labels whose role differs from the default in the bundles' alerts. No label is in both sets.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Roles {
     pub(super) node: BTreeSet<String>,
@@ -86,21 +87,25 @@ impl Roles {
         names
     }
 
-    /// Applies the roles to a list in a built-in rule, if it has all default labels of nodes or of clusters.
+    /// Applies the roles to a list of labels in a built-in rule, such as `without (…)`. The list is
+    /// changed only if it has all default labels of nodes, or all of clusters.
     ///
-    /// Only its contents show what a list is for. A bundle's rule arrives as the text of
-    /// `declare::Alert::expression`, which programs may pass to Prometheus, so it can hold no placeholder.
-    /// Nor can that released struct gain a field, because programs may construct it.
+    /// The list's contents are the only way to tell what it is for. A bundle's rule arrives as the
+    /// text of `declare::Alert::expression`, which programs may pass to Prometheus, so it can hold
+    /// no placeholder. Nor can that released struct gain a field, because programs may construct
+    /// it.
     pub fn apply(&self, grouping: &mut Grouping) {
         let has = |names: &[String], label: &str| names.iter().any(|name| name == label);
-        // The list for a chain lacks `region`, because it may have a validator in each.
+        // Do not require `region`. The list for a chain lacks it, because a chain may have a
+        // validator in each region.
         let cluster = CLUSTER_LABELS.iter().filter(|it| **it != "region");
         match grouping {
             Grouping::Without(names) if PROCESS_LABELS.iter().all(|it| has(names, it)) => {
                 exchange(names, &self.cluster, &self.node);
             }
             Grouping::Only(names) if cluster.clone().all(|it| has(names, it)) => {
-                // A list that names a process needs all of its labels.
+                // Remove no label from a list that has `instance`. It identifies a process, and
+                // needs them all.
                 let removed = if has(names, "instance") { &BTreeSet::new() } else { &self.node };
                 exchange(names, removed, &self.cluster);
             }
@@ -119,8 +124,8 @@ pub(crate) fn is_identity(name: &str) -> bool {
     [METRIC_NAME, "node", "exported_node"].contains(&name)
 }
 
-/// Returns the Raft ID in the label `node`, which a scraper renames if its target has such a label too,
-/// as is common in Kubernetes.
+/// Returns the Raft ID in the label `node`, which a scraper renames if its target has such a label
+/// too, as is common in Kubernetes.
 pub(crate) fn id_of(labels: &Labels) -> &str {
     labels.get("exported_node").or(labels.get("node")).unwrap_or_default()
 }

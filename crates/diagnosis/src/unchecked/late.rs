@@ -7,12 +7,13 @@ use tachometer_catalogue::pushgateway::{self, NODE};
 use tachometer_query::QueryError;
 use tachometer_support::late::{late_seconds, max_relayed_seconds};
 
-/// Returns the age in seconds of the newest sample of each replica that is late at some interval.
+/// Returns the age in seconds of each replica's newest sample, if that is late at the shortest
+/// scrape interval.
 pub(crate) fn ages(run: Run<'_>) -> Result<Samples, QueryError> {
     run(&format!("time() - timestamp(raft_commit_index) >= {}", late_seconds(SHORTEST_INTERVAL)))
 }
 
-/// Says so if some of the [`ages`] are late at this `interval`.
+/// Returns a sentence about the [`ages`] that are late at this scrape `interval`, if there are any.
 pub(crate) fn sentence(ages: &Samples, interval: Interval) -> Option<String> {
     let limit = late_seconds(interval.seconds);
     let count = ages.iter().filter(|(_, age)| *age >= limit).count();
@@ -26,8 +27,9 @@ pub(crate) fn sentence(ages: &Samples, interval: Interval) -> Option<String> {
     ))
 }
 
-/// Says so if old values would pass for health at this `interval`: those of a late canary, and those of a replica
-/// that a Pushgateway repeats. `cluster` has the labels that identify a cluster.
+/// Returns sentences about old values that would pass for health at this `interval`: those of a
+/// late canary, and those that a Pushgateway repeats for a dead replica. `cluster` has the labels
+/// that identify a cluster.
 pub(crate) fn of_old_values(
     cluster: &[String],
     interval: Interval,
@@ -37,7 +39,8 @@ pub(crate) fn of_old_values(
     let push_limit = max_relayed_seconds(interval.seconds);
     let age = r#"time() - timestamp(canary_requests_total{canary!=""})"#;
     let dead = format!("time() - push_time_seconds > {push_limit}");
-    // Most servers have neither, and so get only this request.
+    // Ask about canaries and Pushgateways in one query. Most servers have neither, and need no
+    // other.
     let old = run(&format!("group by (canary) ({age} >= {canary_limit}) or group({dead})"))?;
     let canaries = old.iter().filter(|(labels, _)| labels.get("canary").is_some()).count();
 
@@ -47,7 +50,8 @@ pub(crate) fn of_old_values(
             "The newest samples of a canary are at least {canary_limit} s old, so its requests are not checked."
         ));
     }
-    // One dead group is enough for a doubt, unless its other labels name another node.
+    // One Pushgateway group that is no longer pushed is enough for a doubt about a replica, unless
+    // the group's other labels name another node.
     let repeated = pushgateway::repeated("raft_commit_index", &cluster.join(", "), |shared| {
         let mut absent = Vec::new();
         for label in NODE.split(", ") {

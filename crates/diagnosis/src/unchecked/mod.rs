@@ -1,4 +1,5 @@
-//! What is missing to tell whether clients are served. A rule that lacks its input never proves health.
+//! What is missing to tell whether clients are served. A rule that lacks its input never proves
+//! health.
 
 pub(crate) mod late;
 
@@ -10,16 +11,18 @@ use tachometer_catalogue::thresholds::DEFAULT_LATENCY;
 use tachometer_query::{Labels, QueryError};
 use tachometer_support::sort;
 
-/// The mapping of another system has one of these for each metric that a node lacks. The label `series`
-/// names it, and `check` says what needs it. The value is 1 if an outage could go unnoticed, or else 0.
+/// The series that the mapping of another system records for each metric that a node lacks. The
+/// label `series` names the metric, and `check` says what needs it. The value is 1 if an outage
+/// could go unnoticed, or else 0.
 pub const MISSING_SERIES: &str = "raft:missing_series:info";
 
-/// The running replicas of a Raft probe or bundle. A validator has other series, and the mapping of etcd lists
-/// what its members lack.
+/// The running replicas of a Raft probe or bundle. A validator has other series, and the mapping of
+/// etcd lists what its members lack.
 const REPLICAS: &str = "raft_commit_index{remainder=\"\"} unless raft_running == 0 unless hotstuff_own_state \
                         unless etcd_server_proposals_committed_total";
 
-/// Selects the nodes that report their requests, even if a filter or a sum has removed one of these series.
+/// Selects the nodes that report their requests, even if a filter or a sum has removed one of these
+/// series.
 const REPORTS: &str = "ignoring (operation, result) \
                        (raft_requests_overdue{operation=\"write\"} or raft_requests_total{operation=\"write\", result=\"error\"})";
 
@@ -38,7 +41,7 @@ const REPLICA_INPUTS: [(&str, &str); 4] = [
     ("raft_write_duration_seconds", "the latency of proposals"),
 ];
 
-/// The same for a replica that reports its requests.
+/// The metrics that the pages need from a replica that reports its requests, and what each shows.
 const REQUEST_INPUTS: [(&str, &str); 3] = [
     ("raft_requests_total", "the failure of requests"),
     ("raft_request_duration_seconds", "the latency of requests"),
@@ -54,30 +57,33 @@ const UNSEEN_LEADER: &str = "no leader is seen to have its quorum (raft_serving)
 const STOPPED: &str = "no visible replica is running (raft_running), and whether that is intended is not checked. \
     Start the replicas, or unregister those that were removed.";
 
-/// So many redirects in a minute prove nothing, even if no request was served.
+/// Up to this many redirects in a minute are not reported, even if no request was served.
 const FEW_REDIRECTS: u32 = 5;
 
 /// The labels in which the series of one service differ.
 const WITHIN_SERVICE: &str = "method, route, endpoint, status, code, result, projection, overflow";
 
-/// The counters of all requests, each with the name of its kind of service. A control plane may rightly be idle.
+/// The counters of all requests, each with the name of its kind of service. A control plane is not
+/// listed, because it may rightly be idle.
 const COUNTERS: [(&str, &str); 2] = [
     ("http_route_outcomes_total", "HTTP service"),
     ("allsource_http_requests_total", "event store"),
 ];
 
-/// A fleet counts the requests to its own dashboard in these series too.
+/// Selects the requests of control planes. It excludes fleets, which count the requests to their
+/// own dashboards in the same series.
 const CONTROL_PLANES: &str = "(allsource_control_plane_http_requests_total or allsource_control_plane_http_route_outcomes_total) \
                               unless on (instance) fleet_targets";
 
 const ADD_CANARY: &str = "no node can tell whether its clients get through. To make that a page, add a canary: \
                           a section [canary.NAME] in the configuration.";
 
-/// The requests within an hour after which a minute without any is worth a mention.
+/// Traffic counts as steady with over this many requests in an hour. A minute without any is then
+/// reported.
 const STEADY_REQUESTS: u32 = 100;
 
-/// Returns what cannot be checked, each with the call, the series or the setting that would show it.
-/// `late` is the [sentence](late::sentence) about late samples.
+/// Returns what cannot be checked, each with the call, the series or the setting that would show
+/// it. `late` is the [sentence](late::sentence) about late samples.
 pub(crate) fn all(
     roster: &Roster,
     latency: f64,
@@ -116,7 +122,8 @@ pub(crate) fn missing(least: u8, run: Run<'_>) -> Result<Vec<String>, QueryError
     Ok(sentences)
 }
 
-/// Returns what cannot be checked, each with the call, the series or the setting that would show it.
+/// Returns what cannot be checked, each with the call, the series or the setting that would show
+/// it.
 fn of_groups(roster: &Roster, latency: f64, run: Run<'_>) -> Result<Vec<String>, QueryError> {
     let mut sentences = missing_inputs(REPLICAS, &REPLICA_INPUTS, roster, run)?;
     sentences.extend(missing_requests(roster, latency, run)?);
@@ -124,7 +131,8 @@ fn of_groups(roster: &Roster, latency: f64, run: Run<'_>) -> Result<Vec<String>,
         return Ok(sentences);
     }
     let nodes = format!("without (operation, result, {})", roster.roles.nodes());
-    // The other replicas of a promoted group are checked through their nodes' counts.
+    // Do not count the members of promoted groups, since some have no series. Their nodes' counts
+    // are checked instead.
     let mut members = "raft_member".to_owned();
     if roster.has_remainder() {
         members += &format!(" unless {PROMOTED_REPLICAS}");
@@ -210,7 +218,8 @@ fn of_remainders(roster: &Roster, run: Run<'_>) -> Result<Vec<String>, QueryErro
     Ok(sentences)
 }
 
-/// Returns a sentence for each input of the clients' page that a node lacks, although it reports its requests.
+/// Returns a sentence for each input of the clients' page that a node lacks, although it reports
+/// its requests.
 pub(crate) fn missing_requests(
     roster: &Roster,
     latency: f64,
@@ -261,8 +270,8 @@ fn missing_inputs(
     Ok(sentences)
 }
 
-/// Returns sentences about the groups that have a leader and no canary, and whose nodes answer no request. Either
-/// the clients have left, or they cannot get through.
+/// Returns sentences about the groups that have a leader and no canary, and whose nodes answer no
+/// request. Either the clients have left, or they cannot get through.
 fn ceased_requests(roster: &Roster, run: Run<'_>) -> Result<Vec<String>, QueryError> {
     let nodes = roster.roles.nodes();
     let of_group = |results| Traffic {
@@ -287,7 +296,9 @@ fn ceased_requests(roster: &Roster, run: Run<'_>) -> Result<Vec<String>, QueryEr
     ];
     let mut sentences = Vec::new();
     for (groups, gap) in gaps {
-        // A follower that sees only itself has no requests of its own. Sums of requests have lost their group.
+        // Leave out the groups without a visible leader: a follower that sees only itself has no
+        // requests of its own. Keep requests that were summed over groups, which match no group's
+        // series.
         let groups = run(&format!(
             "{groups} unless (group without ({nodes}) (raft_serving) unless ignoring ({nodes}) raft_serving == 1) \
              unless sum without (condition, {nodes}) (raft_groups{{condition=\"serving\"}}) == 0"
@@ -316,7 +327,8 @@ struct Gap {
 
 const GAPS: [Gap; 11] = [
     Gap {
-        // Other programs have one of the layer's common names, but seldom both with these labels.
+        // Recognize the HTTP layer. Other programs may have one of its two common metric names, but
+        // seldom both with these labels.
         has: r#"http_route_outcomes_total or http_route_requests_overdue
             or http_requests_total{route!="", status!=""} and ignoring (method, route, status) http_requests_in_flight"#,
         lacks: Some(r#"http_route_outcomes_total{method!="", route!="", result!=""}"#),
@@ -332,7 +344,8 @@ const GAPS: [Gap; 11] = [
                State one with HttpLayer::latency, and let the scraper keep http_route_requests_overdue.",
     },
     Gap {
-        // The braces of axum's wildcard are left out of the pattern, because they would need escapes.
+        // Match the catch-all routes. The pattern has `.` for the braces of axum's wildcard,
+        // because they would need escapes.
         has: r#"http_grpc_responses_total{route=~"unmatched|.*/.[*].*", code!="UNIMPLEMENTED"}"#,
         lacks: None,
         service: "gRPC service",
@@ -386,7 +399,8 @@ const GAPS: [Gap; 11] = [
                Router::layer.",
     },
     Gap {
-        // An application may have a metric of this name, but hardly with these results.
+        // Match the values of `result` too. An application may have its own metric of this name,
+        // but hardly with these results.
         has: r#"canary_requests_total{canary="", result="hanging"} or canary_requests_total{canary!="", result=""}"#,
         lacks: None,
         service: "service",
@@ -409,7 +423,8 @@ const GAPS: [Gap; 11] = [
     },
 ];
 
-/// Whether any series shows a service that could have a gap. If not, this one query spares a server all others.
+/// Whether any series shows a service that could have a gap. If not, this one query spares a server
+/// all others.
 fn has_services(run: Run<'_>) -> Result<bool, QueryError> {
     let signs = GAPS.iter().map(|gap| gap.has).chain(COUNTERS.map(|(counter, _)| counter));
     let signs = Vec::from_iter(signs.map(|sign| format!("group({sign})")));
@@ -443,10 +458,10 @@ fn ceased_routes(nodes: &str, run: Run<'_>) -> Result<Vec<String>, QueryError> {
     Ok(sentences)
 }
 
-/// Some requests of each service. If they have ceased, either the clients have left or they cannot get
-/// through, and only a canary can tell.
+/// A selection of each service's requests. If they have ceased, either the clients have left or
+/// they cannot get through, and only a canary can tell which.
 struct Traffic {
-    /// Selects their counters.
+    /// The selector of the requests' counters.
     counters: String,
     /// The labels to sum over.
     without: String,
@@ -457,12 +472,14 @@ impl Traffic {
         format!("sum without ({}) (increase({}[{window}]))", self.without, self.counters)
     }
 
-    /// Returns the PromQL for those of the last minute. With rare scrapes, that has too few samples.
+    /// Returns the PromQL for the number of these requests in the last minute. If scrapes are too
+    /// rare for that, it uses the last four minutes.
     fn lately(&self) -> String {
         format!("({} or {})", self.within("1m"), self.within("4m"))
     }
 
-    /// Returns the PromQL for the services that have none of these requests now, but had many `earlier` ones.
+    /// Returns the PromQL for the services that have none of these requests now, but had many
+    /// `earlier` ones.
     fn has_ceased(&self, earlier: &Traffic) -> String {
         format!("{} == 0 and {} > {STEADY_REQUESTS}", self.lately(), earlier.within("1h"))
     }
@@ -479,7 +496,7 @@ fn without_canary(mut services: Samples, nodes: &str, run: Run<'_>) -> Result<us
     Ok(services.len())
 }
 
-/// Whether no label of a canary says that it is for another group.
+/// Whether a canary may be for `group`: no label that both have differs.
 fn covers(canary: &Labels, group: &Labels) -> bool {
     canary.iter().all(|(name, value)| group.get(name).is_none_or(|own| own == value))
 }
