@@ -1,7 +1,8 @@
-//! The requests of canaries. A canary acts as a client of a service, so it also notices the failures that
-//! no node can see, such as a listener that accepts no connections.
+//! The requests of canaries. A canary acts as a client of a service, so it also notices the
+//! failures that no node can see, such as a listener that accepts no connections.
 //!
-//! `tachometer::facade::canary` and the `[canary.NAME]` sections of a configuration record these metrics.
+//! `tachometer::facade::canary` and the `[canary.NAME]` sections of a configuration record these
+//! metrics.
 
 use crate::meaning::{Meaning, Role, Topic};
 use crate::served::{Hanging, Judges as _, Late, RequestSeries, Service, description};
@@ -26,7 +27,8 @@ pub(crate) fn service() -> Service {
         recorded_as: "canary:requests",
         requests: RequestSeries {
             outcome: "result",
-            // An application may have a metric of this name, for a canary release.
+            // Require the label `canary`. An application may have its own metric of this name, for
+            // a canary release.
             ended: r#"canary_requests_total{canary!=""}"#,
             failed: r#"canary_requests_total{result="error"}"#,
             late: Late::Counters(r#"canary_requests_total{result="late"}"#),

@@ -1,21 +1,22 @@
-//! Is a Raft group still the one that it was? It is not if it has fallen apart, or has lost entries that it had
-//! committed. This module is only for the other tachometer crates.
+//! The PromQL that finds a Raft group which has split into separate memberships, or has lost
+//! entries that it had committed. This module is only for the other tachometer crates.
 //!
-//! Each replica is compared with its own past, so separate clusters that lack labels are never taken for one.
-//! A healthy group has none of the recorded series.
+//! Each replica is compared with its own past, so separate clusters that lack distinguishing labels
+//! are never mistaken for one broken group. A healthy group has none of the recorded series.
 
 use crate::served::node_labels;
 
-/// For how long a replica's former state counts.
+/// How far back a replica's former membership and commit index are looked up.
 const MEMORY: &str = "10m";
-/// The sum of all shares of a membership, with room for rounding.
+/// The most to which the shares of one membership can add up: 1, with room for rounding.
 const WHOLE: f64 = 1.001;
 
 /// The number of a group's serving leaders, if it has several.
 pub(crate) const LEADERS: &str = "raft:several_leaders:count";
-/// For each of those whose membership has shrunk without a removal, the share that is left.
+/// For each of a group's several leaders whose membership has shrunk without a removal, the share
+/// of the former voters that is left.
 pub(crate) const SHRUNK: &str = "raft:shrunk_membership:ratio";
-/// The [`LEADERS`] of a group that has fallen apart.
+/// The value of [`LEADERS`] for a group that has split into separate memberships.
 pub(crate) const DIVIDED: &str = "raft:leaders_of_divided_group:count";
 /// A replica's recent commit index, if it now has a lower one or none.
 pub(crate) const FORMER_COMMIT: &str = "raft:fallen_commit_index:offset15s";
@@ -25,7 +26,8 @@ pub(crate) fn several_leaders(nodes: &str) -> String {
     format!("count without ({nodes}) (raft_serving == 1) > 1")
 }
 
-/// Returns the expression of [`SHRUNK`]. The `leaders` come first, so that the rest is skipped without them.
+/// Returns the expression of [`SHRUNK`]. `leaders` is the first operand, so that the evaluator
+/// skips the rest unless a group has several leaders.
 pub(crate) fn shrunk_memberships(leaders: &str, nodes: &str) -> String {
     let removals = r#"raft_config_changes_total{change="remove_node"}"#;
     format!(
@@ -35,12 +37,14 @@ pub(crate) fn shrunk_memberships(leaders: &str, nodes: &str) -> String {
     )
 }
 
-/// Returns the groups in which several `shrunk` memberships fit into the former one.
+/// Returns the groups that have several `shrunk` memberships, which together are no larger than the
+/// former one.
 fn parts_of_one(shrunk: &str, nodes: &str) -> String {
     format!("count without ({nodes}) ({shrunk}) > 1 and sum without ({nodes}) ({shrunk}) < {WHOLE}")
 }
 
-/// Returns the expression of [`DIVIDED`]. It reads its own series, to last for as long as the leaders do.
+/// Returns the expression of [`DIVIDED`]. The rule reads its own earlier result, so that it lasts
+/// for as long as the group has several leaders.
 pub(crate) fn divided_groups() -> String {
     let parts = parts_of_one(SHRUNK, &node_labels());
     format!("{LEADERS} and ({parts} or last_over_time({DIVIDED}[{MEMORY}]))")
@@ -51,10 +55,12 @@ fn before_fall(metric: &str, ago: &str) -> String {
     format!("{metric}{{remainder=\"\"}} offset {ago} > 0 unless {metric} >= {metric} offset {ago}")
 }
 
-/// Returns the expression of [`FORMER_COMMIT`], which must be evaluated at least once per `period`. Reading
-/// further back costs much more. The range makes the offsets grow with the sampling interval.
+/// Returns the expression of [`FORMER_COMMIT`], which must be evaluated at least once per `period`.
+/// It looks back only one period, because reading further costs much more. The expression contains
+/// a range so that its offsets, too, are stretched when samples are rare.
 ///
-/// Only `unregister` ends a counter while its process goes on, and a removed group's name may be used again.
+/// It excludes a replica whose counter of commits has ended while its process ran on. Only
+/// `unregister` does that, and the name of a removed group may be used for a new one.
 pub(crate) fn former_commits(period: &str) -> String {
     format!(
         "{} unless ({} and on (instance, job) \
@@ -64,11 +70,11 @@ pub(crate) fn former_commits(period: &str) -> String {
     )
 }
 
-/// Returns the leaders that lack entries up to the `former` commit index of a replica that has lost them.
-/// Raft rules that out.
+/// Returns the leaders whose logs end before the `former` commit index of a replica that has lost
+/// those entries too. That cannot happen in a correct Raft group.
 ///
-/// A restart can reset the commit index, so the log decides, unless the node has not reported it. If the group
-/// has several `leaders`, another one may have the entries.
+/// A restart can reset the commit index, so the last log index is compared where a node reports it.
+/// A group with several `leaders` is skipped, because another leader may have the entries.
 fn leaders_behind(former: &str, leaders: &str, nodes: &str) -> String {
     format!(
         "(max without ({nodes}) ({former} > (raft_commit_index > 0) unless raft_last_log_index >= {former}) \
@@ -82,8 +88,8 @@ pub(crate) fn commits_lost() -> String {
     leaders_behind(&format!("max_over_time({FORMER_COMMIT}[{MEMORY}])"), LEADERS, &node_labels())
 }
 
-/// Returns the groups that have fallen apart, and the leaders that have lost commits, as queries that need no
-/// rules. `nodes` lists the labels that separate nodes.
+/// Returns the groups that have fallen apart, and the leaders that have lost commits, as queries
+/// that need no rules. `nodes` lists the labels that separate nodes.
 pub fn without_rules(nodes: &str) -> [String; 2] {
     let leaders = format!("({})", several_leaders(nodes));
     let parts = parts_of_one(&shrunk_memberships(&leaders, nodes), nodes);

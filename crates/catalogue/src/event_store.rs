@@ -24,21 +24,22 @@
 //!
 //! Set the `endpoint` label to a route template such as `/api/v1/events/{id}`, never to a raw path.
 //!
-//! Each route pages by itself if too many of its requests fail, are late or hang. An *ingest* is a `POST`
-//! to a route that ends in `/events` or `/events/batch`, and is late after one second. No other route has a
-//! latency, unless `HttpLayer::latency` states one. A store that records `http_requests` without that layer
-//! is judged by status: 5xx, `error` and `panicked` fail, and an ingest that is `cancelled` is late.
+//! Each route pages by itself if too many of its requests fail, are late or hang. An *ingest* is a
+//! `POST` to a route that ends in `/events` or `/events/batch`, and is late after one second. No
+//! other route has a latency, unless `HttpLayer::latency` states one. A store that records
+//! `http_requests` without that layer is judged by status: 5xx, `error` and `panicked` fail, and an
+//! ingest that is `cancelled` is late.
 //!
 //! # Storage
 //!
-//! `StorageNearCapacity` warns when 85% of [`EventStoreConditionMetrics::storage_capacity`] is in use. It is
-//! silent for a store that does not set its capacity.
+//! `StorageNearCapacity` warns when 85% of [`EventStoreConditionMetrics::storage_capacity`] is in
+//! use. It is silent for a store that does not set its capacity.
 //!
 //! # Projections that fall behind
 //!
-//! A projection that processes nothing may have stopped, or may have no events to process. To tell which,
-//! record positions in [`EventStoreConditionMetrics`]. `ProjectionBehind` then warns of each projection
-//! that stays more than a minute behind the log, also while it is rebuilt.
+//! A projection that processes nothing may have stopped, or may have no events to process. To tell
+//! which, record positions in [`EventStoreConditionMetrics`]. `ProjectionBehind` then warns of each
+//! projection that stays more than a minute behind the log, also while it is rebuilt.
 //!
 //! ```
 //! use tachometer::Registry;
@@ -87,21 +88,23 @@ labels! {
 /// The display names of the values of `control_plane_core_health_status`.
 const HEALTH_STATES: &[(f64, &str)] = &[(0.0, "unhealthy"), (1.0, "healthy")];
 
-/// Rejected events below this share of the ingested ones are a trickle.
+/// Rejected events are ignored while they are under this share of the ingested ones.
 const TRICKLE_SHARE: f64 = 0.01;
-/// The share of the rejected events from which the clients are to blame. It is below 1, because the
-/// counters of one event do not rise at the same instant.
+/// Rejections are blamed on the clients if invalid requests account for this share of them. It is
+/// below 1, because the counters of one event do not rise at the same instant.
 const MISTAKEN_SHARE: f64 = 0.9;
 
 /// PromQL for the fraction of the capacity that is in use. It is absent if the capacity is unknown.
 const STORAGE_USAGE: &str = "allsource_storage_size_bytes / (allsource_storage_capacity_bytes > 0)";
 
-/// PromQL for how far each projection is behind the position that the log had a minute ago. The minimum
-/// also holds for a log that has started again.
+/// PromQL for how far each projection is behind the position that the log had a minute ago. It
+/// takes the minimum over that minute, so that a log whose position was reset shows no false
+/// backlog.
 const PROJECTION_BACKLOG: &str = "min_over_time(allsource_log_position[1m]) \
                                   - ignoring (projection) group_right () allsource_projection_position";
 
-/// Returns PromQL for the rate of rejected events, unless they are a trickle or the mistakes of clients.
+/// Returns PromQL for the rate of rejected events, unless they are very few or the mistakes of
+/// clients.
 fn ingestion_failures() -> String {
     let errors = "rate(allsource_ingestion_errors_total[1m])";
     format!(
@@ -143,7 +146,7 @@ bundle! {
         pub ingestion_errors: Counter = "ingestion_errors_total"
             => asks("Are events rejected?"), titled("Ingestion errors"), headline(),
                alert(Alert::when_beyond("HighErrorRate", ingestion_failures(), Bound::Above(0.01))
-                   // One burst has left the minute by then.
+                   // The hold outlasts the one-minute window, so a single burst does not page.
                    .hold(Duration::from_secs(90))
                    .severity(Severity::Critical)
                    .component("storage")

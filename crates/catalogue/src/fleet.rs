@@ -56,13 +56,17 @@ pub(crate) const TARGET_DOWN: &str = "FleetTargetDown";
 /// The display names of the values of `fleet_target_up`.
 const UP_STATES: &[(f64, &str)] = &[(0.0, "down"), (1.0, "up")];
 
-/// The condition of `FleetTargetProblem`. `FleetOverloaded` reports the unjudged targets.
+/// The condition of `FleetTargetProblem`. It leaves out the targets that the fleet is too short of
+/// CPU to judge, which `FleetOverloaded` reports.
 const TARGET_PROBLEM: &str = "tachometer_source_problem > 0 unless on (source) \
     label_replace(fleet_target_unjudged == 1, \"source\", \"$1\", \"instance\", \"(.*)\")";
 
-/// Returns the condition of `FleetTargetStale`. A Raft group reports a lost quorum itself, for as long
-/// as one voter can be scraped. But only its leader reports slow writes, so a leader that is too starved
-/// to answer a scrape and has not been replaced is not redundant. `FleetOutage` pages for the targets of an outage.
+/// Returns the condition of `FleetTargetStale`: a target is stale, and no other page covers it.
+///
+/// A redundant target does not page, because its Raft group reports a lost quorum itself for as
+/// long as one voter can be scraped. The exception is a leader that is too starved to answer a
+/// scrape and has not been replaced, because only the leader reports slow writes. If many targets
+/// are stale at once, `FleetOutage` pages for them.
 fn stale_target() -> String {
     format!(
         "fleet_target_stale > 0 unless (fleet_target_redundant == 1 unless (fleet_target_failure == 2 \
@@ -75,8 +79,8 @@ fn stale_target() -> String {
 // After `=>`, methods of `declare::Series` set up each metric's dashboard panel and alerts. `plots`
 // takes a PromQL query and a legend, which may be empty.
 //
-// The series of removed targets last for some snapshots, so the default limit would not leave room for
-// those that replace them.
+// The families have the highest limit. The series of removed targets last for some snapshots, so
+// the default limit would leave no room for the targets that replace them.
 bundle! {
     /// The status of a fleet's scrape targets.
     pub struct FleetMetrics("fleet_", "Fleet") {
@@ -115,7 +119,8 @@ bundle! {
                    .summary("No recent data from {{ $labels.instance }}")
                    .description("{{ $labels.instance }} has had no successful scrape for at least three intervals.")
                    .action("Check that the machine is reachable. Remove the target if it was decommissioned.")),
-               // If a few targets stay stale, this fires until their own alerts do.
+               // `keep_firing` bridges the end of an outage: if a few targets stay stale, this
+               // alert lasts until their own alerts fire.
                alert(Alert::when("FleetOutage", "count without (instance) (fleet_target_in_outage == 1)")
                    .keep_firing(Duration::from_secs(10))
                    .severity(Severity::Critical)
@@ -150,7 +155,8 @@ bundle! {
             => asks("Which peers are slower than the others?"), titled("Slowness of peers"), combined(Combine::Max), headline(),
                plots("topk(10, fleet_peer_slowness_ratio)", "{{peer}} by {{instance}}, {{measure}}"),
                shown_in(PanelUnit::Number),
-               // The nodes of a Raft adapter have `RaftNodeSlowerThanPeers`, which also asks whether writes wait.
+               // Leave out the nodes of a Raft adapter. They have `RaftNodeSlowerThanPeers`, which
+               // also checks whether writes wait for the slow node.
                alert(Alert::when_beyond(
                        "FleetPeerSlow",
                        "(fleet_peer_slowness_ratio unless on (instance) raft_node_info)",

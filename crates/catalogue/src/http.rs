@@ -1,15 +1,16 @@
-//! Whether the routes of an HTTP or gRPC service serve their clients. `HttpLayer::new` of the `tower`
-//! adapter records these metrics.
+//! Whether the routes of an HTTP or gRPC service serve their clients. `HttpLayer::new` of the
+//! `tower` adapter records these metrics.
 //!
-//! The layer's other metrics, such as `http_requests_total`, are not in the bundle. Many programs export
-//! those names with other labels and types, and a fleet must neither drop nor judge their series.
+//! The layer's other metrics, such as `http_requests_total`, are not in the bundle. Many programs
+//! export those names with other labels and types, and a fleet must neither drop nor judge their
+//! series.
 
 use crate::meaning::{Meaning, Role};
 use crate::served::{Cancelled, Hanging, Judges as _, Late, RequestSeries, Service, description};
 use tachometer_engine::limits::DEFAULT_FAMILY_LIMIT;
 use tachometer_engine::{Counter, Family, UpDownCounter, bundle};
 
-/// A route has a series for each of five results.
+/// The limit of the family of outcomes. A route has a series for each of five results.
 pub(crate) const OUTCOME_LIMIT: usize = 5 * DEFAULT_FAMILY_LIMIT;
 
 bundle! {

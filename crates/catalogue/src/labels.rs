@@ -17,7 +17,8 @@ pub const PROCESS_LABELS: [&str; 6] =
 /// Labels in which the replicas of a group can differ within one process.
 pub const REPLICA_LABELS: [&str; 2] = ["replica", "node_id"];
 
-/// The labels that `ALERTS` adds to those of a built-in alert's expression. Only vmalert adds `alertgroup`.
+/// The labels that `ALERTS` adds to those of a built-in alert's expression. Only vmalert adds
+/// `alertgroup`.
 pub(crate) const ALERT_LABELS: &str = "alertgroup, alertname, alertstate, component, severity";
 
 /// Whether a query can have the label `name` without quotes.

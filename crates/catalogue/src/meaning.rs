@@ -1,9 +1,9 @@
-//! What the built-in alerts mean to the notifier, Alertmanager, the diagnosis and the setting of the expected
-//! latency. This module is only for the other tachometer crates.
+//! What the built-in alerts mean to the notifier, Alertmanager, the diagnosis and the setting of
+//! the expected latency. This module is only for the other tachometer crates.
 //!
-//! Programs can construct a `declare::Alert`, so it cannot gain a field. Each bundle therefore has a table of
-//! meanings beside its alerts. The functions that search the tables are not `#[inline]`, so that a program has
-//! one copy of those.
+//! Programs can construct a `declare::Alert`, so adding a field to it would break them. Each bundle
+//! therefore has a table of meanings beside its alerts. The functions that search the tables are
+//! not `#[inline]`, so that a program has only one copy of the tables.
 
 mod table;
 
@@ -14,8 +14,8 @@ pub use table::{
 
 use crate::thresholds::Latencies;
 
-/// A regular expression for the alerts whose role is not [`Role::Separate`]. It also matches the operator's
-/// own alerts whose names begin like those.
+/// A regular expression for the alerts whose role is not [`Role::Separate`]. It also matches the
+/// operator's own alerts whose names begin like those.
 pub const CLUSTER_ALERTS: &str =
     "(Raft|HotStuff|Canary|FleetTarget|Process).*|FleetOutage|Service(Unheard|DataStale|Gone)";
 
@@ -24,7 +24,8 @@ pub const CLUSTER_ALERTS: &str =
 pub enum Role {
     /// A page which says that a group commits nothing.
     Outage,
-    /// A page which says that data is lost or may have diverged. It must not wait behind another page.
+    /// A page which says that data is lost or may have diverged. It must not wait behind another
+    /// page.
     Damage,
     /// A page that follows from an outage.
     Consequence,
@@ -43,7 +44,7 @@ pub enum Topic {
     Roster,
     /// The clients of a group suffer, in whichever way.
     Clients,
-    /// A canary suffers, whose requests may never reach a node.
+    /// A canary's requests suffer. They may never reach a node.
     Canary,
     /// A replica's writes are slow.
     SlowWrites,
@@ -102,7 +103,8 @@ pub struct Meaning {
     topic: Option<Topic>,
     /// Its limit, if that follows from the expected latency.
     limit: Option<Limit>,
-    /// Whether it judges the clients of a server's routes. It has no diagnosis, but what it lacks is listed.
+    /// Whether it judges the clients of a server's routes. Such an alert has no diagnosis, but the
+    /// series that it lacks are listed as unchecked.
     judges_routes: bool,
 }
 
@@ -124,6 +126,6 @@ impl Meaning {
     }
 }
 
-/// The name, the topic and the limit of rules that are no built-in alerts: recording rules, and the operator's
-/// own alerts. A name that ends with `*` stands for all with that beginning.
+/// The name, topic and limit for rules that are not built-in alerts: recording rules, and the
+/// operator's own alerts. A name that ends with `*` matches every rule with that prefix.
 pub(crate) type Pattern = (&'static str, Topic, Option<Limit>);

@@ -26,8 +26,9 @@ labels! {
     }
 }
 
-/// Leaves out the nodes that export percentages, as fog-compute's do. An idle CPU or an empty disk does
-/// not show that, but the memory does.
+/// Returns PromQL for `metric` on the nodes that export fractions, not percentages as fog-compute's
+/// do. The memory usage tells them apart, because an idle CPU or an empty disk is below 1 in either
+/// unit.
 fn as_fraction(metric: &str) -> String {
     format!("{metric} <= 1 unless node_memory_usage > 1")
 }

@@ -1,16 +1,19 @@
-//! Finds the nodes whose values a Pushgateway only repeats, for both the rules and the diagnosis. This
-//! module is only for the other tachometer crates.
+//! Finds the nodes whose values a Pushgateway only repeats, for both the rules and the diagnosis.
+//! This module is only for the other tachometer crates.
 
 /// The labels that name a node in its cluster, even if a relay is scraped without `honor_labels`.
 pub const NODE: &str = "instance, exported_job, exported_instance";
 
-/// Returns an expression for the series of `nodes` that belong to a dead group.
+/// Returns PromQL for the series of `nodes` that belong to a dead Pushgateway group, which is one
+/// that is no longer pushed.
 ///
-/// A group lacks the labels that its node sets itself, which may be those of its `cluster`, and its
-/// `instance`. So `dead` gets each list of labels that the two may share, and selects the dead groups.
+/// A group's own series lack the labels that its node sets itself, which may include `instance` and
+/// those in `cluster`. So the expression tries several lists of labels to match on. `dead` is
+/// called with each list, and returns PromQL for the dead groups.
 pub fn repeated(nodes: &str, cluster: &str, dead: impl Fn(&str) -> String) -> String {
     let matching = |shared: &str| format!("{nodes} and on ({shared}) {}", dead(shared));
-    // A target that is scraped itself may have the job of an unrelated group.
+    // When matching on `job` alone, exclude the targets that are scraped directly. One of them may
+    // have the same job as an unrelated group.
     format!(
         "{} or {} or {} or {} unless on (job, instance) up",
         matching(&format!("{cluster}, {NODE}")),

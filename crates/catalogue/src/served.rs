@@ -1,9 +1,10 @@
-//! The rule that decides whether the clients of a service are served. It is the same for a Raft group, an
-//! HTTP route and a canary, and it knows no cause. This module is only for the other tachometer crates.
+//! The rule that decides whether the clients of a service are served. It is the same for a Raft
+//! group, an HTTP route and a canary, and it knows no cause. This module is only for the other
+//! tachometer crates.
 //!
-//! A request *suffers* if it fails, is late or hangs, or if it is cancelled like nearly all others. For each
-//! operation by itself, recording rules take the share of such requests on all nodes. A large share pages, and
-//! a small one that lasts warns.
+//! A request *suffers* if it fails, is late or hangs. A cancelled request suffers too if nearly all
+//! requests are cancelled. For each operation, recording rules take the share of such requests over
+//! all nodes. A large share pages, and a small one that lasts warns.
 
 use crate::labels::{ALERT_LABELS, PROCESS_LABELS, REPLICA_LABELS};
 use crate::thresholds::FAILED_SHARE;
@@ -13,35 +14,42 @@ use tachometer_engine::declare::{Alert, Series, Severity};
 pub use crate::raft::clients::{LATE_REQUESTS, groups_and_canaries, portable_late_requests};
 pub use crate::raft::counts::{PROMOTED_REPLICAS, raft_group_bundles, unserved_groups};
 
-/// The share of the last 15 s that pages. Clients that wait send little, so an outage can be a small share
-/// of a minute that began with full traffic.
+/// A service pages if over this share of the requests of the last 15 s suffer. The one-minute share
+/// can miss an outage: waiting clients send little, so most of the minute's requests may be the
+/// good ones from before it.
 pub const OUTAGE_SHARE: f64 = 0.5;
-/// The share of the last minute that warns.
+/// A service warns if over this share of the requests of the last minute suffer.
 const WARNING_SHARE: f64 = 0.01;
 
-/// The cancellations in a window that are too few to be steady.
+/// Up to this many cancellations in a window never count as suffering.
 const FEW_CANCELLED: u32 = 5;
-/// The cancellations that one answer explains. A client that hedges cancels a few requests for each.
+/// This many further cancellations are tolerated for each answered request. A client that hedges
+/// sends several copies of a request, and cancels the others when one is answered.
 pub const CANCELLED_PER_ANSWER: u32 = 20;
 
-/// The page needs suffering both in the last 15 s and before them. One interruption is in both windows for
-/// as long as it lasted, so one that is shorter than this does not page, whatever its share.
+/// How long the page's condition must hold. The condition needs suffering both in the last 15 s and
+/// before them. A single interruption satisfies both only for as long as it lasted, so one that is
+/// shorter than this hold does not page, whatever its share.
 const PAGE_HOLD: Duration = Duration::from_secs(8);
-/// With the window of 15 s, this makes a fault that returns within a minute one page.
+/// How long the page outlasts its condition. Together with the window of 15 s, this keeps a fault
+/// that returns within a minute from paging twice.
 const PAGE_KEEP_FIRING: Duration = Duration::from_secs(45);
-/// One interruption has left both windows by then, unless rare samples have widened them.
+/// How long the warning's condition must hold. A single interruption has left the windows of 15 s
+/// and one minute by then, unless rare samples have widened them.
 const WARNING_HOLD: Duration = Duration::from_secs(90);
 
 /// The series in which a service counts its requests. Each field but `outcome` is PromQL.
 ///
-/// Counters may be selected as `a or b`. Then `b` counts for the operations of a node that lacks `a`.
+/// A selector of counters may have the form `a or b`. Then `b` is used for the operations of a node
+/// that lacks `a`.
 #[derive(Clone, Debug)]
 pub struct RequestSeries {
     /// The names of the labels that say how a request ended.
     pub(crate) outcome: &'static str,
-    /// Selects the counters of the requests that have ended, without redirects and the mistakes of clients.
+    /// Selects the counters of the requests that have ended, without redirects and the mistakes of
+    /// clients.
     pub(crate) ended: &'static str,
-    /// Selects the counters of those that have failed.
+    /// Selects the counters of the requests that have failed.
     pub(crate) failed: &'static str,
     pub(crate) late: Late,
     pub(crate) hanging: Hanging,
@@ -52,27 +60,30 @@ pub struct RequestSeries {
 #[derive(Clone, Debug)]
 pub(crate) struct Cancelled {
     pub requests: &'static str,
-    /// Whether they are among the ended requests. If not, they are part of all requests only while they suffer.
+    /// Whether [`RequestSeries::ended`] includes the cancelled requests. If not, they are added to
+    /// the total of all requests only while they count as suffering.
     pub are_ended: bool,
-    /// The requests that were served or refused as a mistake. A redirect is no answer.
+    /// Selects the counters of the answered requests: those that were served, or refused as a
+    /// client's mistake. A redirect is not an answer.
     pub answered: &'static str,
 }
 
 /// Where the late requests are counted.
 #[derive(Clone, Debug)]
 pub(crate) enum Late {
-    /// In these counters, because the service knows its latency.
+    /// The counters of the late requests, for a service that knows its expected latency.
     Counters(&'static str),
-    /// In this expression, which returns those of the window.
+    /// An expression that returns the number of late requests in the window.
     Expression(String),
 }
 
 /// Where the requests that hang are counted.
 #[derive(Clone, Debug)]
 pub(crate) enum Hanging {
-    /// In these counters, which keep rising during a hang, and are among those of the ended requests.
+    /// Counters that keep rising during a hang. [`RequestSeries::ended`] includes them.
     Counters(&'static str),
-    /// In the gauges that this expression returns. They have no label for the outcome.
+    /// An expression for gauges of the requests that hang now. The gauges have no label for the
+    /// outcome.
     Gauges(String),
 }
 
@@ -87,10 +98,12 @@ impl RequestSeries {
         }
     }
 
-    /// Returns the cancellations of `window` with the label `how`, if they suffer.
+    /// Returns PromQL for the cancellations in `window`, with the label `how`, if there are so many
+    /// that they count as suffering.
     fn given_up(&self, nodes: &str, window: &str) -> Option<String> {
         let Cancelled { requests, answered, .. } = self.cancelled.as_ref()?;
-        // These are summed first, because the node that serves a hedged request is another one.
+        // Sum over the nodes before comparing, because a hedged request is cancelled on one node
+        // and answered by another.
         let [requests, answered] = [requests, answered].map(|counters| {
             format!("sum without ({}, {nodes}) ({})", self.outcome, self.increase(counters, window))
         });
@@ -99,8 +112,9 @@ impl RequestSeries {
         ))
     }
 
-    /// Returns the requests that have suffered in `window`, with the label `how`. Healthy operations have no
-    /// result, so the rules that follow cost nothing for them. `nodes` are the labels to sum over.
+    /// Returns the requests that have suffered in `window`, with the label `how`. Healthy
+    /// operations have no result, so the rules that follow cost nothing for them. `nodes` are the
+    /// labels to sum over.
     pub fn suffering(&self, nodes: &str, window: &str) -> String {
         self.suffering_with(self.given_up(nodes, window).as_deref(), nodes, window)
     }
@@ -116,7 +130,7 @@ impl RequestSeries {
             Hanging::Gauges(gauges) => format!("({gauges})"),
         };
         let ways = [("failing", increase(self.failed)), ("late", late), ("hanging", hanging)];
-        // Less than half a request is an error of rounding or extrapolation.
+        // Ignore counts below half a request, which come from rounding or extrapolation.
         let ways = ways
             .map(|(how, count)| format!(r#"label_replace({count} > 0.5, "how", "{how}", "", "")"#));
         let mut ways = ways.join(" or ");
@@ -147,15 +161,17 @@ impl RequestSeries {
     }
 }
 
-/// Returns the share of `all` requests that are `suffering`. A slow redirect is late without having ended, and
-/// a request can be both late and cancelled, so the quotient can exceed 1.
+/// Returns PromQL for the share of `all` requests that are `suffering`, capped at 1. The quotient
+/// can be larger: a slow redirect is late but not among the ended requests, and one request can be
+/// both late and cancelled.
 pub fn share(suffering: &str, all: &str) -> String {
     format!("clamp_max(sum without (how) ({suffering}) / {all}, 1)")
 }
 
 /// A service whose requests are judged.
 pub(crate) struct Service {
-    /// The beginning of the names of its recording rules, such as `raft:requests`. It ends with `requests`.
+    /// The beginning of the names of its recording rules, such as `raft:requests`. It ends with
+    /// `requests`.
     pub recorded_as: &'static str,
     pub requests: RequestSeries,
     /// The name and the summary of the critical alert.
@@ -168,10 +184,12 @@ pub(crate) struct Service {
     pub action: &'static str,
 }
 
-/// Builds the template of a sentence such as "35% of the recent writes were failing or late." The arguments
-/// are [`Service::recorded_as`], and a template for the requests of the alert's operation.
+/// Builds the template of a sentence such as "35% of the recent writes were failing or late." The
+/// arguments are [`Service::recorded_as`], and a template for the requests of the alert's
+/// operation.
 ///
-/// How they suffer is not a label of the alert, because a change of label would begin a new alert.
+/// The way in which the requests suffer is not a label of the alert, because a change of label
+/// would begin a new alert.
 macro_rules! description {
     ($recorded_as:literal, $requests:literal) => {
         concat!(
@@ -197,7 +215,8 @@ pub(crate) trait Judges {
 /// Ends the name of the recording rule that counts all requests of a service.
 const ALL_REQUESTS: &str = "requests:increase15s";
 
-/// Returns how the recorded series of a service begin, if the rule named `rule` counts all of its requests.
+/// If `rule` is the name of the rule that counts all requests of a service, returns that service's
+/// [`Service::recorded_as`].
 pub fn counted_by(rule: &str) -> Option<&str> {
     let (service, _) = rule.rsplit_once(':')?;
     rule.ends_with(ALL_REQUESTS).then_some(service)
@@ -234,7 +253,8 @@ impl Judges for Series {
             .severity(Severity::Critical);
 
         let nodes = node_labels();
-        // The cancellations have a rule of their own, because each list of nodes can be long.
+        // Record the cancellations in a rule of their own. Their expression has two lists of node
+        // labels, which can be long, and a rule has a size limit.
         let cancelled = format!("{}_cancelled:increase15s", service.recorded_as);
         let (series, given_up) = match service.requests.given_up(&nodes, "15s") {
             Some(expression) => (self.step(&cancelled, expression), Some(cancelled.as_str())),
@@ -250,7 +270,8 @@ impl Judges for Series {
     }
 }
 
-/// Returns the labels that tell the replicas of one group apart, unless the roster knows better.
+/// Returns the default list of the labels that tell the replicas of one group apart. The roster may
+/// replace it in a rule.
 pub(crate) fn node_labels() -> String {
     [&PROCESS_LABELS[..], &REPLICA_LABELS, &["node"]].concat().join(", ")
 }

@@ -1,6 +1,7 @@
 //! The limits that the built-in alerts and the diagnosis share.
 
-/// The latency, in seconds, that the clients of a Raft group expect unless a setting says otherwise.
+/// The latency, in seconds, that the clients of a Raft group expect unless a setting says
+/// otherwise.
 pub const DEFAULT_LATENCY: f64 = 0.25;
 /// The recorded series that holds the expected latency, if it is not [`DEFAULT_LATENCY`].
 pub const EXPECTED_LATENCY_SERIES: &str = "raft:expected_latency:seconds";
@@ -16,11 +17,13 @@ pub const PEER_RATIO: f64 = 5.0;
 
 /// The share of a leader's writes or reads that may fail.
 pub const FAILED_SHARE: f64 = 0.1;
-/// The share of a write's time in a stage, or of the waits for a follower, that is worth naming.
+/// Writes count as waiting for a stage if it takes this share of their time, and for a follower if
+/// it causes this share of the waits for a quorum.
 pub const WAITED_SHARE: f64 = 0.25;
-/// The share of a follower's typical operation that a typical commit takes at least if it waits for one.
+/// A typical commit can have waited for a follower's operation only if it takes at least this share
+/// of that operation's typical duration.
 pub const AWAITED_SHARE: f64 = 0.8;
-/// The changes of leader, within a few minutes at most, that routine operations can cause.
+/// Routine operations can cause up to this many changes of leader within a few minutes.
 pub const LEADER_CHANGES: f64 = 3.0;
 
 /// The longest durations, in seconds, that are not slow.
@@ -36,7 +39,8 @@ pub struct Latencies {
     pub round_trip: f64,
     /// The age of the oldest entry that a follower lacks.
     pub lag: f64,
-    /// An operation or a round trip that is much slower than those of other nodes.
+    /// The least duration at which an operation or a round trip is reported for being much slower
+    /// than those of other nodes.
     pub noticeable: f64,
 }
 
@@ -52,7 +56,8 @@ impl Latencies {
             append: seconds * 2.0 / 5.0,
             apply: seconds,
             round_trip: seconds * 4.0 / 5.0,
-            // An idle leader learns of a follower's progress only with its next heartbeat.
+            // Allow at least a second: an idle leader learns of a follower's progress only with its
+            // next heartbeat.
             lag: (seconds * 4.0).max(1.0),
             noticeable: seconds / 100.0,
         }

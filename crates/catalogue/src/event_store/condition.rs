@@ -1,4 +1,5 @@
-//! What an event store states about its condition, because its counters do not show it.
+//! The log positions and the capacity of an event store. The store sets them, because its counters
+//! do not show them.
 
 use tachometer_engine::{Combine, Family, Gauge, Unit, bundle};
 

@@ -1,13 +1,15 @@
 //! The routes of an event store and of its control plane as [services](crate::served).
 //!
-//! A route is judged by the outcomes that `HttpLayer` records, or else by the statuses of its requests.
+//! A route is judged by the outcomes that `HttpLayer` records, or else by the statuses of its
+//! requests.
 
 use crate::http::OUTCOME_LIMIT;
 use crate::served::{Cancelled, Hanging, Late, RequestSeries, Service, description};
 use std::time::Duration;
 use tachometer_engine::{Counter, Family, UpDownCounter, bundle};
 
-/// Ten times the latency at which `HighIngestionLatency` warns.
+/// An ingest is late after this time, which is ten times the latency at which
+/// `HighIngestionLatency` warns.
 const INGEST_LATENCY: Duration = Duration::from_secs(1);
 
 /// The label matchers for the routes that [`stated_latency`] knows.
@@ -18,8 +20,8 @@ macro_rules! ingests {
 }
 pub(super) const INGESTS: &str = ingests!();
 
-/// Returns the latency that the event store's bundle states for a route. Only ingests have one, because
-/// a query, a replay or a compaction may rightly take any time.
+/// Returns the latency that the event store's bundle states for a route. Only ingests have one,
+/// because a query, a replay or a compaction may rightly take any time.
 #[doc(hidden)]
 #[inline]
 pub fn stated_latency(method: &str, route: &str) -> Option<Duration> {
@@ -67,7 +69,8 @@ pub(super) fn store() -> Service {
                 r#"allsource_http_route_outcomes_total{result="error"} or "#,
                 r#"allsource_http_requests_total{status=~"5..|error|panicked"}"#,
             ),
-            // Only the layer can tell that a client gave up an ingest early.
+            // Without the layer's outcomes, every cancelled ingest counts as late. Only the layer
+            // can tell that a client gave up early.
             late: Late::Counters(concat!(
                 r#"allsource_http_route_outcomes_total{result="late"} or "#,
                 r#"allsource_http_requests_total{status="cancelled", "#,

@@ -10,7 +10,8 @@ use tachometer_engine::Combine::{Max, Min};
 use tachometer_engine::declare::{Alert, Severity};
 use tachometer_engine::{Counter, Family, Gauge, Unit, bundle};
 
-/// The values of `hotstuff_validator_state` and `hotstuff_own_state`. A higher one hides a lower one.
+/// The values of `hotstuff_validator_state` and `hotstuff_own_state`. If several apply, the highest
+/// is reported.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Conduct {
@@ -60,7 +61,8 @@ impl Conduct {
     }
 }
 
-/// Joins the nodes whose commits are overdue, by `operator`, with those of their chain that still commit.
+/// Returns PromQL for the nodes whose commits are overdue. With the `operator` `and`, it selects
+/// them if another node of their chain still commits. With `unless`, it selects them if none does.
 fn stalled(operator: &str) -> String {
     format!(
         "hotstuff_stalled_seconds > 0 {operator} ignoring ({}) \
@@ -73,8 +75,9 @@ fn stalled(operator: &str) -> String {
 /// The recorded series of [`behind`].
 const BEHIND: &str = "hotstuff:blocks_behind:count";
 
-/// Selects the validators that are behind a visible peer. The extremes of the window allow for heights that
-/// restart with an epoch.
+/// Selects the validators that are behind a visible peer. It compares the peer's lowest height in
+/// the window with the validator's highest, so that heights which restart with an epoch do not
+/// count.
 fn behind() -> String {
     let (height, nodes) = ("hotstuff_committed_height", node_labels());
     format!(
@@ -85,11 +88,12 @@ fn behind() -> String {
     )
 }
 
-/// Selects the targets of a chain whose node is gone, by the series with which a scraper remembers them.
-/// Other alerts page if no node is left, or if the scrapes of a fleet fail.
+/// Selects the targets of a chain whose node is gone, using the series in which the roster's rules
+/// remember nodes. Other alerts page if no node is left, or if the scrapes of a fleet fail.
 #[inline]
 fn gone() -> String {
-    // A chain may have one validator in each region, and no label tells a scraper that they belong together.
+    // Do not match on `region`. A chain may have one validator in each region, and no label tells a
+    // scraper that they belong together.
     let mut chain = CLUSTER_LABELS.to_vec();
     chain.retain(|name| *name != "region");
     format!(

@@ -1,14 +1,17 @@
-//! PromQL that finds a halt or an absent validator from counters alone. The block time is unknown, so
-//! each query has several windows, and uses one only if enough should have happened in it.
+//! PromQL that finds a halt or an absent validator from counters alone. The block time is unknown,
+//! so each query has several windows, and uses one only if enough should have happened in it.
 
 use crate::labels::ALERT_LABELS;
 
-/// Only a node with the [participation](super::participation) bundle has this, and it has better alerts.
+/// A series that only a node with the [participation](super::participation) bundle has. The queries
+/// here exclude such nodes, because that bundle has better alerts.
 const JUDGES_VIEWS: &str = "hotstuff_stalled_seconds";
 
-/// Selects the nodes without a commit for six to nine of their block times, from 8 to 90 s. It counts the
-/// samples with commits, so that catching up does not look like a fast chain. The alert reads its own
-/// series to outlast the ranges.
+/// Selects the nodes without a commit for six to nine of their block times, from 8 to 90 s.
+///
+/// The block time is estimated from the number of samples that show commits, not from the number of
+/// blocks, so that catching up does not look like a fast chain. The alert reads its own `ALERTS`
+/// series, so that it keeps firing after the last commit has left the ranges.
 pub(super) fn stalled_commits() -> String {
     let blocks = "hotstuff_blocks_committed_total";
     let changes = |seconds: u32| format!("changes({blocks}[{seconds}s])");
@@ -23,8 +26,9 @@ pub(super) fn stalled_commits() -> String {
     )
 }
 
-/// Counts the timeouts of five minutes. Those of a `Validator` belong to the incident that caused them, and
-/// would hold back its resolution, so they count only while they go on.
+/// Returns PromQL for the timeouts of the last five minutes. On a node with a `Validator`, they
+/// count only while new ones occur. Otherwise they would delay the resolution of the incident that
+/// caused them.
 pub(super) fn timeouts() -> String {
     let all = "hotstuff_liveness_timeouts_total";
     format!(
@@ -33,8 +37,8 @@ pub(super) fn timeouts() -> String {
     )
 }
 
-/// Selects the peers that sent nothing while a quarter of the peers voted repeatedly. Only votes show that,
-/// because a node that is due one peer's vote is due those of all.
+/// Selects the peers that sent nothing while a quarter of the peers voted repeatedly. Votes are the
+/// measure because a node that should get one peer's vote should get the votes of all.
 pub(super) fn silent_peers() -> String {
     let all = "hotstuff_messages_received_total";
     let silent = |window: &str, votes: u32, is_known: &str| {
@@ -65,7 +69,8 @@ pub(super) fn missing_votes() -> String {
     )
 }
 
-/// Selects the peers without a proposal while views failed, although ten were due by their share so far.
+/// Selects the peers that sent no proposal while views failed, although by their share of the
+/// earlier proposals they should have sent ten.
 pub(super) fn missing_proposals() -> String {
     let all = "hotstuff_messages_received_total{kind=\"proposal\"}";
     let missing = ["1m", "5m"].map(|window| {

@@ -6,7 +6,8 @@ use crate::{
     unbundled,
 };
 
-/// Alertmanager's file lists the alerts in this order. The frequent ones are early, because a search is linear.
+/// The tables of all bundles. The generated file for Alertmanager lists the alerts in this order.
+/// The frequent alerts come early, because the search is linear.
 static MEANINGS: &[&[Meaning]] = &[
     &unbundled::MEANINGS,
     raft::MEANINGS,
@@ -69,8 +70,8 @@ pub fn limit(rule: &str) -> Option<Limit> {
     }
 }
 
-/// Whether the alert with this name reports that its node is cut off from its quorum. The operator's own
-/// alerts say so by ending like the built-in ones.
+/// Whether the alert with this name reports that its node is cut off from its quorum. The
+/// operator's own alerts say so by ending like the built-in ones.
 pub fn is_about_isolation(alert: &str) -> bool {
     match built_in(alert) {
         Some(meaning) => meaning.topic == Some(Topic::Isolation),
@@ -90,7 +91,8 @@ pub fn is_target_down(alert: &str) -> bool {
     alert == fleet::TARGET_DOWN
 }
 
-/// Whether the alert with this name reports that replicas may disagree. No threshold affects such an alert.
+/// Whether the alert with this name reports that replicas may disagree. No threshold affects such
+/// an alert.
 pub fn is_about_safety(alert: &str) -> bool {
     matches!(topic(alert), Some(Topic::Safety | Topic::SeveralLeaders))
 }

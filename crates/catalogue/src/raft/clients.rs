@@ -19,7 +19,9 @@ pub(crate) fn service() -> Service {
             ended: r#"raft_requests_total{result=~"ok|error|cancelled"}"#,
             failed: r#"raft_requests_total{result="error"}"#,
             late: Late::Expression(LATE_REQUESTS.to_owned()),
-            // A probe does not know the expected latency, which may exceed its own limit of 3 s.
+            // Overdue requests hang only if they are also older than the expected latency. The
+            // probe counts them as overdue after 3 s, and does not know whether clients expect
+            // longer.
             hanging: Hanging::Gauges(format!(
                 "raft_requests_overdue > 0 unless raft_requests_overdue_age_seconds <= {DEFAULT_LATENCY}"
             )),
@@ -46,9 +48,11 @@ pub(super) fn late_requests() -> String {
     )
 }
 
-/// Returns the late requests of `window` without `histogram_fraction` and `histogram_count`, for which
-/// VictoriaMetrics would refuse the whole rule. Classic buckets still give the count. Of a native histogram, this
-/// can only ask whether a given share is late, so it rounds the share down to one of a few.
+/// Returns PromQL for the number of late requests in `window`. It avoids `histogram_fraction` and
+/// `histogram_count`, for which VictoriaMetrics would refuse the whole rule.
+///
+/// Classic buckets still give the exact count. For a native histogram, the query can only test
+/// whether a given share is late, so it rounds the share down to one of the `SHARES`.
 pub fn portable_late_requests(window: &str) -> String {
     let shares = SHARES.map(|share| {
         format!(
@@ -63,8 +67,8 @@ pub fn portable_late_requests(window: &str) -> String {
     )
 }
 
-/// Returns the series of the Raft groups and of the canaries, for queries over `window` that need no
-/// recording rule and run on any server.
+/// Returns the series of the Raft groups and of the canaries, for queries over `window` that need
+/// no recording rule and run on any server.
 pub fn groups_and_canaries(window: &str) -> [RequestSeries; 2] {
     let mut groups = service().requests;
     groups.late = Late::Expression(format!("({})", portable_late_requests(window)));

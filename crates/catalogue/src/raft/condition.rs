@@ -38,7 +38,8 @@ bundle! {
         /// 1, with this node's own Raft ID as a label.
         pub node_info: Family<Gauge, 1> = "node_info", keys(["node"])
             => asks("Which Raft ID does each process have?"), titled("Raft IDs"), combined(Omit),
-               // Both sides are ranges, so that the alert lasts while the process is down.
+               // Both operands use ranges, so that the alert lasts while the process is down and
+               // has no current samples.
                alert(Alert::when(
                        "RaftNodeRestarting",
                        "changes(process_start_time_seconds[2m]) > 1 and on (instance, job) count_over_time(raft_node_info[2m])",
@@ -87,7 +88,7 @@ bundle! {
         pub serving: Gauge = "serving"
             => asks("Which node accepts writes?"), titled("Serving"), combined(Min), itemized(), states(YES_NO),
                step("raft:proposals_failing:rate5s", failing_proposals()),
-               // Only a leader has in-sync replicas.
+               // `raft_isr_size > 0` selects leaders, since only a leader has in-sync replicas.
                alert(Alert::when(
                        "RaftWritesFailing",
                        unless_served("(raft_serving == 0 and raft_isr_size > 0 or raft_failed == 1)")
@@ -136,7 +137,8 @@ bundle! {
         /// Time for which the node has served as a leader.
         pub serving_time: Counter = "serving_seconds_total", unit(Unit::Nanoseconds)
             => asks("For how much of the time does a group accept writes?"), titled("Time served, per second"), records_leadership(),
-               // Outages that each end before another alert's hold can still add up.
+               // This alert catches repeated outages that each end before another alert's hold has
+               // passed.
                alert(Alert::when("RaftOftenUnavailable", often_unavailable())
                    .keep_firing(Duration::from_secs(10))
                    .severity(Severity::Critical)

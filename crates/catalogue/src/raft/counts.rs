@@ -1,40 +1,50 @@
-//! The PromQL that judges Raft groups by their [counts](super::groups), because few have series of their own.
+//! The PromQL that judges the Raft groups that share their series. Few of them have series of their
+//! own, so the rules use each node's [counts](super::groups) of groups.
 //!
-//! A replica can have its series while its leader has none. But each leader counts the groups that it serves
-//! for each member, so the difference from that member's own count is the number of its unserved groups. A
-//! node that is not visible can only raise it. Each rule begins with a count, and is skipped without one.
+//! **Unserved groups.** A replica can have its own series while its leader has none, so the two
+//! cannot be compared. Instead, each leader counts the groups that it serves for each member. A
+//! member's own count of groups, minus those counts, is the number of its unserved groups. A node
+//! that is not visible can only raise that number. Each rule begins with a count, so that the
+//! evaluator skips it where there is none.
 //!
-//! A group whose voters are all gone is in no count, and totals also change as groups are created and removed.
-//! But the voter that was seen last has listed the others, and none of them has been seen since. That is not so
-//! for nodes that are replaced in turn, that hand their groups over, or that share no group.
+//! **Lost groups.** A group whose voters are all gone is in no count. A falling total does not show
+//! that, because groups are also created and removed. So the rules look for a node that is gone,
+//! and whose peers in its last sample have not been seen since. That does not match nodes that are
+//! replaced in turn, that hand their groups over, or that share no group.
 
 use crate::served::node_labels;
 use tachometer_engine::declare::{Bundle, Series};
 use tachometer_support::late::{MEMORY_SECONDS, RESTART_HOURS};
 
-/// For each node, its groups that no visible leader serves.
+/// For each node, the number of its groups that no visible leader serves.
 const UNSERVED: &str = "raft:groups_unserved:count";
-/// For each node, by how many its replicas without a quorum exceed the leaders that miss it. An idle leader
-/// counts as serving, although it would not notice that it is cut off.
+/// For each node, the number of its replicas without a quorum, minus the number of leaders that
+/// find it silent. This catches an idle leader that is cut off, which does not notice that and
+/// still counts as serving.
 const UNMISSED: &str = "raft:groups_unmissed:count";
 /// The promoted replicas, with the labels of their own series.
 const PROMOTED: &str = "raft:group_promoted:info";
-/// Those of the nodes whose groups are all served.
+/// The promoted replicas on the nodes whose groups are all served.
 pub(super) const SERVED: &str = "raft:group_served:info";
-/// The groups whose series do not cover all voters, or have just begun or ended on a node.
+/// The groups that are not promoted on all voters, or whose promotion on a node has just begun or
+/// ended.
 pub(super) const PARTIAL: &str = "raft:group_partly_promoted:info";
-/// The share of the last minute in which such a group was served, if it is low and its leader is the same.
+/// The share of the last minute in which a promoted replica served its group, if that share is low
+/// and it has been the leader throughout.
 pub(super) const INTERRUPTED: &str = "raft:group_rarely_served:ratio1m";
 /// When each `member` was last seen to share a group with each `peer`, itself included.
 const LISTED: &str = "raft:groups_peer_listed:timestamp_seconds";
 /// When each member was last seen with a group.
 const SEEN: &str = "raft:groups_member_seen:timestamp_seconds";
-/// The voters of the smallest group in each member's last sample, or 0 if it voted in none. A stopped replica counts.
+/// For each member, the number of voters in the smallest group of its last sample, or 0 if it voted
+/// in none. The groups of stopped replicas are included.
 const FEWEST_VOTERS: &str = "raft:groups_fewest_voters:last";
-/// For each member that is gone, the peers in its last sample that have not been seen since.
+/// For each member that is gone, the number of peers in its last sample that have not been seen
+/// since.
 const GONE: &str = "raft:groups_peers_gone:count";
 
-/// Stands among the bundles `beside` which another is declared, so that a prefix also renames these rules.
+/// A stand-in for a bundle, which lists the names of these rules. A bundle names it after `beside`,
+/// so that a custom prefix also renames the rules.
 pub(super) struct CountRules;
 
 impl CountRules {
@@ -55,8 +65,10 @@ impl RecordsCounts for Series {
              - ignoring ({nodes}) group_left () sum without (follower, {nodes}) \
              (label_replace(raft_groups_awaiting, \"member\", \"$1\", \"follower\", \"(.*)\")) > 0"
         );
-        // A stopped replica may be served without being expected, and so make up for one that is not served.
-        // So may one that does not exist yet. A leader that has its quorum therefore speaks for itself.
+        // A promoted replica counts as served if its node's counts show no unserved group. Those
+        // counts can mislead: a leader may count a replica that is stopped or does not exist yet,
+        // which then cancels out an unserved one. So exclude nodes with stopped replicas, and
+        // leaders that have their quorum, whose own `raft_serving` decides.
         let served = format!(
             "{PROMOTED} and ignoring (group, remainder, member) ({UNSERVED} == 0 unless {UNMISSED} \
              unless ignoring (condition, member) raft_groups{{condition=\"stopped\"}} > 0) \
@@ -70,7 +82,8 @@ impl RecordsCounts for Series {
             "max without ({nodes}) ({PROMOTED} * rate(raft_serving_seconds_total[1m]) < 0.5 and raft_isr_size offset 1m > 0 \
              and changes(raft_current_term[1m]) == 0 and max_over_time(raft_serving[20s]) == 1)"
         );
-        // With `topk`, a node that has several IDs cannot fail the rule for all others.
+        // `topk` picks one ID for each node. A node with several IDs would otherwise make the join
+        // fail, and with it the rule for all other nodes.
         let listed = format!(
             "group without ({nodes}) ({} * ignoring (member, peer) group_left (member) \
              topk without (member) (1, raft_groups_expected > 0)) * time() \
@@ -100,8 +113,8 @@ impl RecordsCounts for Series {
     }
 }
 
-/// Selects the `series` of each node's last sample. Remote write can end those of a dead node one by one, so one that
-/// has ended still counts unless a sample has lacked it.
+/// Selects the `series` in each node's last sample. Remote write can end a dead node's series one
+/// by one, so a series that has ended still counts, unless one of the node's samples lacked it.
 fn in_last_sample(series: &str) -> String {
     format!(
         "{series} or last_over_time({series}[20s]) and count_over_time({series}[20s]) >= ignoring (member) \
@@ -123,12 +136,12 @@ pub fn raft_group_bundles() -> Vec<Bundle> {
     ]
 }
 
-/// Returns the promoted replicas, with the labels of their own series. A node can also have plain probes, about
-/// which its counts say nothing.
+/// PromQL for the promoted replicas, with the labels of their own series. The rules need this list
+/// because a node can also have plain probes, which its counts do not cover.
 pub const PROMOTED_REPLICAS: &str = r#"max without (promoted, remainder) (label_replace(raft_groups_promoted == 1, "group", "$1", "promoted", "(.*)"))"#;
 
-/// Returns the number of each node's groups that no visible leader serves. `nodes` lists the labels that
-/// separate nodes.
+/// Returns the number of each node's groups that no visible leader serves. `nodes` lists the labels
+/// that separate nodes.
 pub fn unserved_groups(nodes: &str) -> String {
     format!(
         "raft_groups_expected - ignoring ({nodes}) group_left () sum without ({nodes}) (raft_groups_served) \
@@ -144,8 +157,9 @@ pub(super) fn unserved_beyond_examples() -> String {
     )
 }
 
-/// Returns the condition of `RaftGroupsDown`. A node that sees only itself cannot tell that its peers are gone,
-/// and `RaftClusterDown` pages if no node is left.
+/// Returns the condition of `RaftGroupsDown`. It needs more than one known member, because a node
+/// that sees only its own series cannot tell that its peers are gone. It also needs a node that is
+/// left, because `RaftClusterDown` pages otherwise.
 pub(super) fn down_with_nodes() -> String {
     format!(
         "max without (member) ({GONE} >= ({FEWEST_VOTERS} > 0)) and count without (member) ({SEEN}) > 1 \

@@ -1,4 +1,5 @@
-//! The PromQL of the alerts on a leadership that is often interrupted, and of their recording rules.
+//! The PromQL of the alerts on a leadership that is often interrupted, and of their recording
+//! rules.
 
 use super::counts::{INTERRUPTED, PARTIAL};
 use super::queries::LIMITS;
@@ -9,11 +10,11 @@ use tachometer_engine::declare::Series;
 
 /// The share of the last minute in which a leader served, if it is low.
 const RARELY_SERVED: &str = "raft:rarely_served:ratio1m";
-/// The changes of leader in the last minute, if they are many and go on.
+/// The number of leader changes in the last minute, if they are many and still going on.
 const CHANGES: &str = "raft:ongoing_leader_changes:increase1m";
-/// Those of a group whose writes are slow.
+/// The [`CHANGES`] of a group whose writes are slow.
 const CHANGES_WITH_SLOW_WRITES: &str = "raft:leader_changes_with_slow_writes:increase1m";
-/// Those of a group that has gaps in its service, and does not report its requests.
+/// The [`CHANGES`] of a group that has gaps in its service, and does not report its requests.
 const CHANGES_WITH_GAPS: &str = "raft:leader_changes_with_gaps:increase1m";
 
 /// Lets a declaration in `bundle!` say `records_leadership()`.
@@ -31,8 +32,9 @@ impl RecordsLeadership for Series {
     }
 }
 
-/// The time served is only known in full if the leaders' series were visible throughout, so most voters
-/// must have been visible before and early in the minute, and all of a promoted group.
+/// Returns the expression of [`RARELY_SERVED`]. The time served is known in full only if the
+/// leaders' series were visible throughout. So most voters must have been visible before the minute
+/// and early in it, and a promoted group must have had series on all voters.
 fn rarely_served() -> String {
     let nodes = format!("without ({})", node_labels());
     format!(
@@ -43,8 +45,8 @@ fn rarely_served() -> String {
     )
 }
 
-/// Returns the condition of `RaftOftenUnavailable`. It also requires a recent sample, and either a leader
-/// that is still visible or an election since.
+/// Returns the condition of `RaftOftenUnavailable`. It also requires a recent sample, and either a
+/// leader that is still visible or an election since.
 pub(super) fn often_unavailable() -> String {
     let nodes = format!("without ({})", node_labels());
     format!(
@@ -75,8 +77,9 @@ fn changes_while_served_under(share: f64) -> String {
     )
 }
 
-/// The nodes are sampled at different times, which blurs the time served, so the requests decide the close
-/// cases if they are reported.
+/// Returns the expression of [`CHANGES_WITH_GAPS`]. The time served is imprecise, because the nodes
+/// are sampled at different times. So a group that reports its requests is left to be judged by
+/// those.
 fn changes_with_gaps() -> String {
     format!(
         "{} unless ignoring (operation, result, {}) raft_requests_total > 0",
@@ -85,16 +88,16 @@ fn changes_with_gaps() -> String {
     )
 }
 
-/// Returns the condition that the leader keeps changing while the group's clients suffer. The alerts of
-/// one leader miss that, because it is replaced before their holds have passed.
+/// Returns the condition that the leader keeps changing while the group's clients suffer. The
+/// alerts of one leader miss that, because it is replaced before their holds have passed.
 pub(super) fn unstable_leader() -> String {
     let rarely_served = changes_while_served_under(1.0 - 3.0 * FAILED_SHARE);
     format!("{CHANGES_WITH_SLOW_WRITES} or {CHANGES_WITH_GAPS} or {rarely_served}")
 }
 
-/// Returns the mean length of the pauses of a process that leads a group with clients, if they are too
-/// long and fill too much of the time. Requests that arrive during a pause wait in their sockets, so no
-/// latency includes that time.
+/// Returns PromQL for the mean length of a process's pauses, if they are too long and fill too much
+/// of the time, and the process leads a group that has clients. No latency shows such pauses,
+/// because the requests that arrive meanwhile wait in their sockets.
 pub(super) fn paused_leader() -> String {
     format!(
         "(rate(process_paused_seconds_total[10s]) > {PAUSED_SHARE}) / (rate(process_pauses_total[10s]) > 0) > {} \

@@ -43,8 +43,8 @@
 //! # How soon the alerts fire
 //!
 //! The simulation and the adapters' tests check these times, with one sample per second and
-//! elections that take a few seconds. Those of `RaftLogsLost`, `RaftLeaderPaused` and
-//! `RaftLeaderUnstable` follow from their rules.
+//! elections that take a few seconds. The times of `RaftLogsLost`, `RaftLeaderPaused` and
+//! `RaftLeaderUnstable` are derived from their rules instead.
 //!
 //! | Fault | Alert | Fires within |
 //! |---|---|---|
@@ -64,10 +64,10 @@
 //!
 //! # Limits of the alerts
 //!
-//! - `RaftLeaderPaused` goes by the share of the time, so it pages even if waiting clients send so
-//!   little that under 1 % of the requests are late.
-//! - `RaftCommitsStalled` spares a follower that has a leader, because it may be waiting for a
-//!   snapshot.
+//! - `RaftLeaderPaused` measures the share of the time that is lost. So it pages even if waiting
+//!   clients send so little that under 1 % of the requests are late.
+//! - `RaftCommitsStalled` does not fire for a follower that has a leader, because that follower may
+//!   be waiting for a snapshot.
 //! - `RaftSplitBrain` needs two leaders whose memberships have shrunk in the last ten minutes,
 //!   without a removal, and together fit into the former one. It lasts until one leader is left.
 //! - `RaftCommitsLost` lasts for about ten minutes, or until the log reaches its former length. It
@@ -83,44 +83,49 @@
 //!
 //! ## Groups that share their series
 //!
-//! A node that is cut off only warns if the leaders count all of its groups as served. If
-//! `RaftGroupsUnserved` pages, the node's promoted examples page too, unless their leaders have
-//! promoted them.
+//! If a node is cut off, there is only a warning, provided that the leaders count all of its groups
+//! as served. If `RaftGroupsUnserved` pages, the node's promoted replicas page too, unless their
+//! leaders have promoted the same groups.
 //!
-//! `RaftGroupsDown` pages if a node is gone, and so are enough of the nodes with which it last
-//! shared groups to be all voters of its smallest. It lasts until enough of them have groups again,
-//! for at most a day, and stands in for `RaftClusterDown` of a pinned group. Its rules record a
-//! series for each pair of nodes that share groups. They do not know which groups, so it can page
-//! although each has a voter left. Learners count among those nodes, and a node that is not scraped
-//! or has shut down gracefully counts as gone. Nodes that are replaced in turn do not page, nor do
-//! nodes that share no group, such as those of one zone.
+//! `RaftGroupsDown` pages if a node is gone together with so many of its last peers that they could
+//! be all voters of its smallest group. It lasts until enough of those nodes have groups again, for
+//! at most a day. For a pinned group, it takes the place of `RaftClusterDown`.
 //!
-//! These pages differ from those of full series:
+//! Its rules record a series for each pair of nodes that share groups. They do not know which
+//! groups those are, so the alert can page although each group has a voter left. Learners count as
+//! peers, and a node that is not scraped or has shut down gracefully counts as gone. Nodes that are
+//! replaced in turn do not page, nor do nodes that share no group, such as those of one zone.
 //!
-//! - `RaftOftenUnavailable` needs a minute of promotion. If the leader changes, it needs that on
-//!   all voters, as do the gaps in service that `RaftLeaderUnstable` reports.
-//! - `RaftClientsUnserved` judges a group by its requests on the nodes that have promoted it. The
-//!   others count in the remainder. So it pages if the few requests to one node fail while another
-//!   serves many.
+//! These pages behave differently than for a group with series of its own:
+//!
+//! - `RaftOftenUnavailable` needs the group to have been promoted for a minute. If the leader
+//!   changes, it must have been promoted on all voters. The same goes for the gaps in service that
+//!   `RaftLeaderUnstable` reports.
+//! - `RaftClientsUnserved` judges a group by its requests on the nodes that have promoted it. Its
+//!   requests on other nodes count in the remainder. So the alert pages if the few requests to one
+//!   node fail while another node serves many.
 //! - If a node dies while Prometheus evaluates a rule, `RaftClusterDown` may page falsely for one
 //!   of its promoted groups.
 //! - A replica that is removed without being told pages for its lost quorum, unless the group
 //!   [hears it ask for votes](#former-members).
 //! - With `raft`, a follower that is left alone pages two election timeouts after its first
-//!   campaign. A leader that is cut off cannot tell that from the loss of its peers, so it pages if
-//!   they take much longer than it does to notice.
+//!   campaign. A leader cannot tell whether it is cut off or its peers are lost. So it pages if its
+//!   peers take much longer to notice the cut than it does.
 //!
 //! ## Former members
 //!
-//! With `raft`, a leader counts its group as served for a former member that asks for votes. If that
-//! replica does not know the leader, a voter that it knows does so, provided that it has seen the
-//! leader join. Unregister such replicas soon, because they weaken the counts of their node:
+//! A former member is a replica that was removed without being told. With `raft`, it keeps asking
+//! for votes, and the leader then counts the group as served for it. If the former member does not
+//! know the leader, a voter that it knows counts the group instead, provided that this voter has
+//! seen the leader join. Unregister such replicas soon, because they make their node's counts less
+//! reliable:
 //!
-//! - An election can page, in their own groups or, with over three of them, in any of that node.
-//! - A former learner asks for nothing. So it counts as unserved, which pages in the same way.
-//! - A replica stays counted for three election timeouts after it is unregistered. While that keeps
-//!   happening, a lost group of its node may page only if it is promoted, and a former member may
-//!   page unless its leader has promoted the group.
+//! - An election can page if it is in a former member's group. If the node has over three former
+//!   members, an election in any of its groups can.
+//! - A former learner asks for no votes. So it counts as unserved, which can page in the same way.
+//! - A former member is still counted for three election timeouts after it is unregistered. While
+//!   such replicas keep being unregistered, a lost group of their node may page only if it is
+//!   promoted. A former member may then also page, unless its leader has promoted the group.
 //!
 //! ## With only the worst groups exported
 //!
@@ -234,7 +239,8 @@ bundle! {
         pub last_log_index: Gauge = "last_log_index"
             => asks("How many entries are waiting to be committed?"), titled("Logged, not committed"), combined(Sum),
                plots("raft_last_log_index - raft_commit_index", ""),
-               // A follower that has a leader may only be waiting for a snapshot. Its leader can tell.
+               // Exclude a follower that has a leader, because it may only be waiting for a
+               // snapshot. Its leader reports a real stall.
                alert(Alert::when(
                        "RaftCommitsStalled",
                        unless_served("raft_last_log_index - raft_commit_index > 0 and changes(raft_commit_index[15s]) == 0 \
@@ -316,8 +322,8 @@ bundle! {
                // In an idle group, no other alert shows that a leader has lost its quorum. This
                // alert is timed to fire before `RaftFollowerSilent` does, and to resolve after
                // `RaftRpcErrors` does. Otherwise, those two alerts would fire without this one, and
-               // wrongly point to the followers. In the remainder of `Worst`, each follower's silence
-               // may come from a different group.
+               // wrongly point to the followers. In the remainder of `Worst`, each follower's
+               // silence may come from a different group.
                alert(Alert::when(
                        "RaftLeaderIsolated",
                        unless_served(&format!(

@@ -1,7 +1,9 @@
-//! The PromQL of the alerts on a Raft group's [condition](super::condition), and of their recording rules.
+//! The PromQL of the alerts on a Raft group's [condition](super::condition), and of their recording
+//! rules.
 //!
-//! A generated rule has room for three lists of node labels, so a longer condition is recorded in steps.
-//! Each begins with a cheap test that a healthy group fails.
+//! A generated rule has a size limit, which leaves room for three lists of node labels. A longer
+//! condition is therefore recorded in steps. Each step begins with a cheap test that has no result
+//! for a healthy group, so that the evaluator skips the rest.
 
 use super::counts::SERVED;
 use crate::continuity::{DIVIDED, several_leaders};
@@ -13,11 +15,13 @@ use crate::thresholds::{AWAITED_SHARE, FAILED_SHARE, Latencies, PEER_RATIO, WAIT
 
 pub(super) const LIMITS: Latencies = Latencies::DEFAULT;
 
-/// Each node's ID in the label `follower`. A target's own label `node` displaces that of its series.
+/// PromQL for each node's ID in the label `follower`. If the target has its own label `node`, the
+/// scraper has moved the ID to `exported_node`.
 const ID_AS_FOLLOWER: &str = r#"label_replace(label_replace(raft_node_info, "follower", "$1", "node", "(.*)"), "follower", "$1", "exported_node", "(.+)")"#;
 
-/// Restricts `condition` to the replicas whose group is not known to have a serving leader. The remainder of
-/// `Worst` has other groups on each node, so its troubled groups are judged by their itemized gauges instead.
+/// Restricts `condition` to the replicas whose group is not known to have a serving leader. The
+/// remainder of `Worst` is always excluded, because it covers different groups on each node. Its
+/// troubled groups are judged by their itemized gauges instead.
 pub(crate) fn unless_served(condition: &str) -> String {
     format!(
         "{condition} unless ignoring ({}) (raft_serving == 1 or {SERVED} or raft_serving{{remainder!=\"\"}})",
@@ -30,8 +34,9 @@ pub(super) fn while_served(condition: &str) -> String {
     format!("{condition} and ignoring ({}) (raft_serving == 1 or {SERVED})", node_labels())
 }
 
-/// Restricts `condition` to leaders. One that is not known to serve has NaN for `raft_serving` or has
-/// in-sync replicas, and may have been replaced.
+/// Restricts `condition` to leaders. A leader that is not known to serve is recognized by NaN in
+/// `raft_serving`, or by having in-sync replicas. It counts only if no other leader serves its
+/// group, since it may have been replaced.
 fn on_leader(condition: &str) -> String {
     let unreplaced = unless_served("(raft_serving != 0 or raft_isr_size > 0)");
     format!("{condition} and (raft_serving == 1 or {unreplaced})")
@@ -46,10 +51,11 @@ fn failing_on_leader(counter: &str) -> String {
     ))
 }
 
-/// Returns the leaders whose proposals keep failing. One interruption shows in at most two scrapes.
+/// Returns PromQL for the leaders whose proposals keep failing. It requires new errors in three
+/// scrapes, because one interruption shows in at most two.
 ///
-/// As a part of `RaftWritesFailing`, this short window would stretch the hold to four scrapes, also for a leader
-/// that does not serve at all.
+/// This is a recording rule of its own. Inside `RaftWritesFailing`, its short window would stretch
+/// that alert's hold to four scrapes, even for a leader that does not serve at all.
 pub(super) fn failing_proposals() -> String {
     format!(
         "{} and ignoring (result) changes(raft_proposals_total{{result=\"error\"}}[15s]) > 2",
@@ -57,8 +63,8 @@ pub(super) fn failing_proposals() -> String {
     )
 }
 
-/// Returns the condition of `RaftReadsFailing`. Reads that hang are compared with those that end in 5 s,
-/// so that one lost read does not page on a busy leader.
+/// Returns the condition of `RaftReadsFailing`. Reads that hang are compared with those that end in
+/// 5 s, so that one lost read does not page on a busy leader.
 pub(super) fn reads_failing() -> String {
     let hanging = format!(
         "raft_reads_overdue > {FAILED_SHARE} * 5 * sum without (result) (rate(raft_reads_total[5s]))"
@@ -66,14 +72,14 @@ pub(super) fn reads_failing() -> String {
     format!("{} or {}", failing_on_leader("raft_reads_total"), on_leader(&hanging))
 }
 
-/// The time for which a leader has waited for each follower. A node that does not export that age has
-/// only a timestamp, which is compared with the time of its sample rather than with the current time,
-/// so that a long sampling interval does not look like a silent follower.
+/// The time for which a leader has waited for each follower. A node that does not export that age
+/// has only a timestamp, which is compared with the time of its sample rather than with the current
+/// time, so that a long sampling interval does not look like a silent follower.
 pub(super) const FOLLOWER_SILENCE: &str = "(raft_follower_silence_seconds and raft_follower_last_heartbeat_timestamp_seconds > 0 \
      or timestamp(raft_follower_last_heartbeat_timestamp_seconds) - (raft_follower_last_heartbeat_timestamp_seconds > 0))";
 
-/// Returns the nodes without a log, in a group that has no members. A node that still replays its log has
-/// NaN for its term, or does not run yet.
+/// Returns the nodes without a log, in a group that has no members. A node that still replays its
+/// log has NaN for its term, or does not run yet.
 pub(super) fn nodes_without_log() -> String {
     format!(
         "raft_current_term == 0 and raft_last_log_index == 0 and raft_running == 1 and raft_member == 0 \
@@ -83,7 +89,8 @@ pub(super) fn nodes_without_log() -> String {
     )
 }
 
-/// Returns the number of a group's nodes that are not members, if they are too few to have been a majority.
+/// Returns the number of a group's nodes that are not members, if they are too few to have been a
+/// majority.
 pub(super) fn spare_nodes() -> String {
     let nodes = node_labels();
     format!(
@@ -92,9 +99,12 @@ pub(super) fn spare_nodes() -> String {
     )
 }
 
-/// Returns the [`nodes_without_log`] whose group had members. A new cluster looks the same, so the alert
-/// reads its own series to outlast the range. One former member of several does not suffice, because a node
-/// that is being replaced may see only itself.
+/// Returns the condition of `RaftLogsLost`: the [`nodes_without_log`] whose group had members in
+/// the last ten minutes.
+///
+/// After that, the group looks like a new one, so the alert reads its own `ALERTS` series to keep
+/// firing. If the group had several voters, more than one must have been seen, because a node that
+/// is being replaced may see only its own series.
 pub(super) fn logs_lost() -> String {
     let nodes = node_labels();
     format!(
@@ -105,7 +115,8 @@ pub(super) fn logs_lost() -> String {
     )
 }
 
-/// Returns the 99th percentile of the applies, except on the validators whose views have time for it.
+/// Returns PromQL for the 99th percentile of the applies. It leaves out the BFT validators on which
+/// that time fits into a view.
 pub(super) fn slowest_applies() -> String {
     let p99 = quantile_query("0.99", "raft_apply_duration_seconds", "10s");
     format!("({p99}) unless {}", within_view(&p99, EXECUTION_SHARE))
@@ -117,7 +128,8 @@ pub(super) fn applies_in_time() -> String {
     format!("({p99}) <= {EXECUTION_SHARE} * hotstuff_own_timeout_seconds")
 }
 
-/// Returns the nodes whose appends are slow, except for the validators whose views have time for them.
+/// Returns PromQL for the nodes whose appends are slow. It leaves out the BFT validators on which
+/// that time fits into a view.
 pub(super) fn slow_disks() -> String {
     let p99 = quantile_query("0.99", "raft_log_append_duration_seconds", "10s");
     format!(
@@ -127,11 +139,11 @@ pub(super) fn slow_disks() -> String {
     )
 }
 
-/// The leaders whose samples still arrive.
+/// PromQL for the serving leaders whose samples still arrive.
 const SERVES: &str = "(raft_serving == 1 and rate(raft_serving_seconds_total[10s]) > 0)";
 
-/// Returns the followers that a serving leader waits for. If any ID occurs twice, the nodes are those of
-/// several groups.
+/// Returns PromQL for the followers that a serving leader has been waiting on for over 10 s. It
+/// skips a group in which an ID occurs twice, because its nodes must belong to several groups.
 pub(super) fn awaited_followers() -> String {
     let ids = format!("count without (exported_node, {})", node_labels());
     format!(
@@ -140,8 +152,10 @@ pub(super) fn awaited_followers() -> String {
     )
 }
 
-/// Returns the condition that one of the [`awaited_followers`] serves as a leader too, or that the group has
-/// fallen apart. It counts the leaders again, because an alert skips nothing until it has read some data.
+/// Returns the condition of `RaftSplitBrain`: one of the [`awaited_followers`] serves as a leader
+/// too, or the group has split. It counts the leaders again instead of reading their recorded
+/// count, which a healthy group lacks. The evaluator skips the rest of an alert only after it has
+/// read some data.
 pub(super) fn split_brain() -> String {
     let nodes = node_labels();
     format!(
@@ -151,14 +165,15 @@ pub(super) fn split_brain() -> String {
     )
 }
 
-/// Returns the median of a histogram of operations, with the label `stage`, unless it has no values.
+/// Returns the median of a histogram of operations, with the label `stage`, unless it has no
+/// values.
 pub(super) fn typical(stage: &str, histogram: &str) -> String {
     let median = quantile_query("0.5", histogram, "15s");
     format!("label_replace(({median}) > 0, \"stage\", \"{stage}\", \"\", \"\")")
 }
 
-/// Returns the typical appends and applies that take several times as long as the mean of those of the
-/// node's peers.
+/// Returns the typical appends and applies that take several times as long as the mean of those of
+/// the node's peers.
 pub(super) fn outlying_stages() -> String {
     let (nodes, own) = (node_labels(), "raft:stage_seconds:p50");
     format!(
@@ -168,11 +183,12 @@ pub(super) fn outlying_stages() -> String {
     )
 }
 
-/// The [`outlying_stages`]. The first operand has data in a healthy group, without which the rest of a
-/// rule would not be skipped.
+/// PromQL for the [`outlying_stages`]. The first operand does not change the result. It has data in
+/// a healthy group, and the evaluator skips the rest of a rule only after it has read some data.
 const OUTLYING: &str = "(raft:stage_seconds:p50 and raft:outlying_stage_seconds:p50)";
 
-/// Returns the [`outlying_stages`] that a typical commit takes long enough to have waited for.
+/// Returns the [`outlying_stages`] that are short enough to fit into a typical commit, which may
+/// therefore have waited for them.
 pub(super) fn stages_within_commits() -> String {
     let nodes = node_labels();
     format!(
@@ -181,8 +197,8 @@ pub(super) fn stages_within_commits() -> String {
     )
 }
 
-/// Returns the [`outlying_stages`] in which writes spend their time: as a stage on the leader, or because
-/// typical commits wait for this follower.
+/// Returns the [`outlying_stages`] in which writes spend their time: as a stage on the leader, or
+/// because typical commits wait for this follower.
 pub(super) fn slower_than_peers() -> String {
     let stages =
         "rate(raft_write_stage_seconds_total{stage=~\"log_write|replication|apply\"}[15s])";
@@ -197,9 +213,9 @@ pub(super) fn slower_than_peers() -> String {
 }
 
 /// Builds the description of an alert about slow writes, as a Prometheus template. The template
-/// names the stage in which the replica's slowest writes of the last minute spent the most time, or
-/// those between the last two samples if that minute has fewer.
-/// `$of` holds the alert's labels as matchers, so that the query selects the same replica.
+/// names the stage in which the replica's slowest writes of the last minute spent the most time. If
+/// that minute has fewer than two samples, it uses the last two. `$of` holds the alert's labels as
+/// matchers, so that the query selects the same replica.
 ///
 /// The stage is not a label of the alert, because a change of label would create a new alert and
 /// so restart its `for` timer.

@@ -1,4 +1,5 @@
-//! The rows of Raft groups that share their series. The probe keeps them, and the listener reads them.
+//! The rows of Raft groups that share their series. The probe keeps them, and the listener reads
+//! them.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -10,10 +11,11 @@ use tachometer_support::sync::Mutex;
 /// The label value that stands for all groups in a remainder, as in `group="(other)"`.
 pub const OTHER_GROUPS: &str = REMAINDER_VALUE;
 
-/// A node promotes this many replicas with the same trouble, so fewer are all that it has.
+/// The number of replicas with the same trouble that a node promotes. If fewer are promoted, no
+/// others have that trouble.
 pub const EXAMPLES: usize = 3;
 
-/// The states in which a healthy group can be counted and found.
+/// The conditions that are not troubles. Groups can be counted and searched by these too.
 pub const STATES: [&str; 5] = ["leading", "serving", "idle", "stopped", "promoted"];
 
 /// The troubles of a replica, the most urgent first.
@@ -46,7 +48,8 @@ pub fn is_group_name(name: &str) -> bool {
 pub struct Row {
     /// The name of the group.
     pub group: String,
-    /// The labels of the scope of its table, which tell several nodes in one process apart.
+    /// The constant labels of the scope that holds the replica's table. They tell several nodes in
+    /// one process apart.
     pub labels: Vec<(String, String)>,
     /// The replica's own ID, once it has started.
     pub node: Option<String>,
@@ -95,7 +98,8 @@ pub struct Search<'a> {
 /// The result of a [`Search`].
 #[derive(Clone, Debug, Default)]
 pub struct Found {
-    /// The group of exactly that name first, then the others by their most urgent trouble and by name.
+    /// The rows: first the group whose name is exactly the searched one, then the others by their
+    /// most urgent trouble and by name.
     pub rows: Vec<Row>,
     /// The number of rows that match, including those beyond the limit.
     pub matches: usize,
@@ -113,14 +117,15 @@ impl Search<'_> {
     /// Returns the key by which results are sorted. `trouble` is a position in [`TROUBLES`].
     #[inline]
     pub fn order<'a>(&self, group: &'a str, trouble: Option<usize>) -> impl Ord + use<'a> {
-        // The length puts `orders/9` before `orders/10`.
+        // Sort by length before name, so that `orders/9` comes before `orders/10`.
         (group != self.name, trouble.unwrap_or(usize::MAX), group.len(), group)
     }
 }
 
 /// The groups of one node.
 pub trait Table: Send + Sync {
-    /// Adds its counts to `found`, and at least the rows that are among its first `search.limit`.
+    /// Adds this table's counts and matching rows to `found`. It may leave out the rows beyond its
+    /// first `search.limit`.
     fn find(&self, search: Search<'_>, found: &mut Found);
 }
 

@@ -1,5 +1,5 @@
-//! The alerts of the operator's thresholds, which are the keys of `[alerts]`. Those for a host's usage have the
-//! names of the node bundle's alerts, and replace them.
+//! The alerts of the operator's thresholds, which are the keys of `[alerts]`. Those for a host's
+//! usage have the names of the node bundle's alerts, and replace them.
 
 use super::Declaration;
 use crate::meaning::{Meaning, Role};
@@ -23,14 +23,15 @@ pub const SAFETY: &str = "ConsensusSafetyViolation";
 /// The name of the alert of `liveness_timeouts`.
 pub const TIMEOUTS: &str = "ConsensusLivenessTimeouts";
 
-/// An alert that is that of a HotStuff-2 bundle under another name, with the operator's limit.
+/// A copy of an alert of a HotStuff-2 bundle, with another name and the operator's limit.
 #[derive(Clone, Copy, Debug)]
 pub struct Derived {
     /// Its name.
     pub name: &'static str,
     /// The name of the bundle's alert.
     pub from: &'static str,
-    /// Its severity, if that differs. A bundle only guesses some limits, whereas the operator has chosen this one.
+    /// Its severity, if that differs from the original's. Some are higher, because the operator has
+    /// chosen the limit, whereas the bundle only guesses it.
     pub severity: Option<Severity>,
 }
 
@@ -47,7 +48,8 @@ pub const DERIVED: [Derived; 8] = [
     Derived { name: TIMEOUTS, from: "HotStuffLivenessTimeouts", severity: Some(Severity::Critical) },
 ];
 
-/// The meanings of [`DERIVED`]. Operators route these alerts by their names, so none is grouped or inhibited.
+/// The meanings of [`DERIVED`]. Operators route these alerts by their names, so none is grouped or
+/// inhibited.
 pub(crate) const MEANINGS: [Meaning; DERIVED.len()] = {
     let mut meanings = [Meaning::new("", Role::Separate); DERIVED.len()];
     let mut index = 0;

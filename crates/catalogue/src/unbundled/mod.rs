@@ -1,5 +1,6 @@
-//! The built-in alerts that belong to no bundle, because they watch a scraper, a server or the monitoring
-//! itself, or because the operator configures them. This module is only for the other tachometer crates.
+//! The built-in alerts that belong to no bundle, because they watch a scraper, a server or the
+//! monitoring itself, or because the operator configures them. This module is only for the other
+//! tachometer crates.
 
 pub mod configured;
 pub mod monitoring;
@@ -10,7 +11,8 @@ use crate::meaning::Meaning;
 use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, Condition, Severity};
 
-/// All of them, except for those that are [derived](configured::DERIVED) from the alert of a bundle.
+/// All unbundled alerts, except for those that are [derived](configured::DERIVED) from the alert of
+/// a bundle.
 pub const ALL: [Declaration; 11] = [
     roster::CLUSTER_DOWN,
     roster::NODE_DOWN,
@@ -25,7 +27,8 @@ pub const ALL: [Declaration; 11] = [
     configured::METRICS_STALE,
 ];
 
-/// The meanings of [`ALL`], so that looking one up adds no texts to a program.
+/// The meanings of [`ALL`]. They are a separate array, so that a program that looks one up does not
+/// link the alerts' texts.
 pub(crate) const MEANINGS: [Meaning; ALL.len()] = {
     let mut meanings = [ALL[0].meaning; ALL.len()];
     let mut index = 0;
@@ -36,7 +39,8 @@ pub(crate) const MEANINGS: [Meaning; ALL.len()] = {
     meanings
 };
 
-// The advice of some alerts states these numbers, and a constant cannot be formatted.
+// The advice of some alerts spells out these numbers of hours, because a constant string cannot be
+// formatted. Change those texts if this assertion fails.
 const _: () = {
     use tachometer_support::late::{MEMORY_HOURS, RESTART_HOURS};
     assert!(MEMORY_HOURS == 24 && MEMORY_HOURS + RESTART_HOURS == 25);
@@ -47,7 +51,7 @@ const _: () = {
 pub struct Declaration {
     /// Its name and its role.
     pub meaning: Meaning,
-    /// Who evaluates it, as Markdown.
+    /// The programs or files that evaluate the alert, as Markdown for the reference.
     pub raised_by: &'static str,
     /// The `severity` label.
     pub severity: Severity,

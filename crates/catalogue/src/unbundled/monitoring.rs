@@ -6,9 +6,11 @@ use std::time::Duration;
 use tachometer_engine::declare::{Alert, Severity};
 use tachometer_support::late::MAX_END_LAG;
 
-/// The series that says whether a fleet's backend responds: 1 or 0. Only the fleet's rules can read it.
+/// The series that says whether a fleet's backend responds: 1 or 0. Only the fleet's rules can read
+/// it.
 pub const BACKEND_UP: &str = "fleet_backend_up";
-/// The same for whether an outage could go unnoticed for any reason.
+/// The series that is 1 if an outage could go unnoticed by a fleet with a backend, for any reason.
+/// Only the fleet's rules can read it.
 pub const BACKEND_BLIND: &str = "fleet_backend_blind";
 
 /// The page for [`BACKEND_UP`].
@@ -37,7 +39,8 @@ pub(super) const FLEET_BLIND: Declaration = Declaration {
     action: "Read the reason in /health, and check the server's stores, limits and relabelling.",
 };
 
-/// Its rule exists only while the history drops what pages read.
+/// The page for a history that is too small. Its rule exists only while the history drops series
+/// that critical alerts read.
 pub(super) const HISTORY_TOO_SMALL: Declaration = Declaration {
     meaning: Meaning::new("HistoryTooSmall", Role::Separate),
     raised_by: "any process that evaluates rules over its history",
@@ -52,7 +55,8 @@ pub(super) const HISTORY_TOO_SMALL: Declaration = Declaration {
     action: "Raise history.max_bytes, and budget.memory if that is set.",
 };
 
-/// Each process has a rule, which adds its name as the component, and the time to the summary.
+/// The page for a stored history that ends before the others. Each process gets its own rule, which
+/// sets the process's name as the component, and adds the time to the summary.
 pub(super) const DATA_ENDED: Declaration = Declaration {
     meaning: Meaning::new("DataEnded", Role::Separate),
     raised_by: "`tacho open`, for each process whose history ends early",

@@ -1,7 +1,8 @@
 //! The rules that remember the nodes, and page when all nodes of a cluster or a group are gone.
 //!
-//! A dead node exports nothing, and a failed scrape does not say which targets are Raft nodes. A recording
-//! rule therefore remembers the replicas, and the alerts compare those with the ones that run.
+//! A dead node exports nothing, and a failed scrape does not say which targets are Raft nodes. A
+//! recording rule therefore remembers the replicas, and the alerts compare those with the ones that
+//! run.
 
 use super::Declaration;
 use crate::labels::{CLUSTER_LABELS, GROUP_LABELS};
@@ -12,7 +13,7 @@ use std::time::Duration;
 use tachometer_engine::declare::{Bundle, Series, Severity};
 use tachometer_support::late::{MEMORY_SECONDS, RESTART_HOURS};
 
-/// No node is left to report the outage itself.
+/// The page for a cluster or a group that has no node left to report the outage itself.
 pub(super) const CLUSTER_DOWN: Declaration = Declaration {
     meaning: Meaning::new("RaftClusterDown", Role::Outage).about(Topic::Roster),
     raised_by: "`tacho fleet`, and the generated `raft_targets.yml`",
@@ -28,7 +29,8 @@ pub(super) const CLUSTER_DOWN: Declaration = Declaration {
              this alert for 24 hours.",
 };
 
-/// A fleet that scrapes has its own alerts for failed scrapes.
+/// The warning for one node that cannot be scraped. A fleet that scrapes the nodes itself does not
+/// use it, because it has its own alerts for failed scrapes.
 pub(super) const NODE_DOWN: Declaration = Declaration {
     meaning: Meaning::new("RaftNodeDown", Role::Cluster).about(Topic::Replica),
     raised_by: "`tacho fleet` if it reads a server, and the generated `raft_targets.yml`",
@@ -41,21 +43,23 @@ pub(super) const NODE_DOWN: Declaration = Declaration {
     action: "Check that its process is running and its listener responds.",
 };
 
-/// Has a series for each replica that should be there, with the time at which it was last seen. A last
-/// value of 0 means that it was removed.
+/// The recorded series for each replica that should be there. Its value is the time at which the
+/// replica was last seen, or 0 if it was removed.
 pub const KNOWN_NODES: &str = "raft:node_known:timestamp_seconds";
 
-/// Is 1 for each of those that had a vote in the last membership that it has reported.
+/// The recorded series that is 1 for each known replica that had a vote in the last membership that
+/// it reported.
 const VOTER: &str = "raft:node_known:voter";
 
-// The steps of the rules. A healthy group of voters has none of these series.
+// The recorded series of the rules' intermediate steps. A healthy group of voters has none of them.
 const UNREGISTERED: &str = "raft:node_unregistered:info";
 const REMOVED: &str = "raft:node_removed:info";
 const BYSTANDER: &str = "raft:node_bystander:info";
 const GROUP_GONE: &str = "raft:group_gone:info";
 const TARGETS_GONE: &str = "raft:targets_gone:count";
 
-/// The programs that only link etcd's server. They export its commit index, but run no node.
+/// PromQL for the programs that link etcd's server but run no node. They export its commit index
+/// too, and must not be taken for replicas.
 const LINKS_ETCD: &str = "(etcd_server_proposals_committed_total == 0 unless raft_running)";
 
 /// Who scrapes the nodes.
@@ -74,15 +78,17 @@ pub fn rules(scraper: Scraper) -> Bundle {
     let groups = GROUP_LABELS.join(", ");
     let (node, group) = (format!("{cluster}, instance"), format!("{cluster}, {groups}"));
     let known = format!("({KNOWN_NODES} > 0)");
-    // Only these labels are on both `up` and the series, because a node may set the others itself.
+    // Match targets by `job` and `instance` only. A node may set the other labels itself, and then
+    // they are on its series but not on `up`.
     let target = "on (job, instance)";
-    // The replicas that run without a vote, and so miss no quorum.
+    // Bystanders are the replicas that run without a vote, and so would not report a lost quorum.
     let bystanders = format!(
         "(raft_running == 1 and ignoring (node, exported_node) \
          (raft_member == 0 unless hotstuff_own_state or raft_node_state == {} and raft_node_info))",
         NodeState::Learner.value()
     );
-    // The range bridges a restart of the scraper.
+    // Read the rule's own earlier result over a range, so that the memory survives a restart of the
+    // scraper.
     let range =
         if scraper == Scraper::Fleet { "10m".to_owned() } else { format!("{RESTART_HOURS}h") };
     let earlier = format!("last_over_time({KNOWN_NODES}[{range}])");
@@ -93,7 +99,8 @@ pub fn rules(scraper: Scraper) -> Bundle {
             (is_kept, format!("on ({node}) raft_commit_index"))
         }
         Scraper::Fleet => {
-            // Targets that replace all others of their cluster must come to have a voter.
+            // Remember a node while it is a target. If all of a cluster's targets are replaced,
+            // remember the old nodes until one of the new ones has a voter.
             let is_kept = format!(
                 "({earlier} and on (instance) fleet_target_up or {earlier} and on ({cluster}) \
                  (process_start_time_seconds{{cluster!=\"\", instance!=\"\"}} unless on ({cluster}) (raft_commit_index unless {bystanders})))"
@@ -104,13 +111,15 @@ pub fn rules(scraper: Scraper) -> Bundle {
         }
     };
 
-    // A process that exports only its worst groups is remembered by their remainder.
+    // A process that exports only its worst groups is remembered by its remainder alone, because
+    // the selected groups come and go.
     let remainder = "raft_commit_index{remainder!=\"\"}";
     let replicas = |series: &str| {
         format!("group by ({node}, {groups}) ({series} unless {target} {remainder} or {remainder})")
     };
     let seen = replicas("raft_commit_index");
-    // Remote write can end a dead node's series one by one, so a successful scrape must have lacked the replica.
+    // Remote write can end a dead node's series one by one. So a replica counts as unregistered
+    // only if a successful scrape has lacked it.
     let was_missed = match scraper {
         Scraper::Prometheus => format!(
             " unless count_over_time(raft_commit_index[20s]) >= {target} group_left () \
@@ -118,8 +127,8 @@ pub fn rules(scraper: Scraper) -> Bundle {
         ),
         Scraper::Fleet => String::new(),
     };
-    // Only `unregister` ends a replica's series while its process goes on. If that leaves no replica of
-    // the group, it also goes for the nodes that are down.
+    // A replica whose series end while its process runs on was unregistered. If that leaves no
+    // replica of the group, the group's replicas on nodes that are down count as removed too.
     let unregistered = format!(
         "group by ({node}, {groups}) (present_over_time(raft_commit_index[20s]){was_missed}) unless {seen} \
          and {sign_of_life} unless {target} changes(process_start_time_seconds[20s]) > 0"
@@ -127,31 +136,38 @@ pub fn rules(scraper: Scraper) -> Bundle {
     let removed = format!(
         "{UNREGISTERED} or {earlier} and on ({group}) ({UNREGISTERED} unless on ({group}) {seen})"
     );
-    // A failed scrape can arrive before the next rule. So that the node is not forgotten then, its
-    // successor must be a new series that is already remembered, with a later time.
+    // Forget a node's old labels only if the same target has a new series that is already
+    // remembered, with a later time. A failed scrape can arrive between two rules, and must not
+    // make the node be forgotten.
     let relabelled = format!(
         "{earlier} > 0 unless {seen} and {earlier} < on (job, instance, {groups}) group_left () \
          max by (job, instance, {groups}) ({earlier} unless {KNOWN_NODES} offset 5m > 0) unless on ({node}) up == 0"
     );
-    // This finds a node that died just before these rules were loaded.
+    // While nothing is remembered yet, search the last ten minutes. This finds a node that died
+    // just before these rules were loaded.
     let lately = format!(
         "group by ({node}) (present_over_time(raft_commit_index[10m]) unless {target} raft_commit_index \
          unless max_over_time(etcd_server_proposals_committed_total[10m]) == 0) unless on () {earlier}"
     );
 
-    // Samples with their own timestamps outlast a failed scrape. Only an adapter is sure to set
-    // `raft_running`. One of several groups may be stopped on purpose, once it has run.
+    // Check `up` too, because samples with their own timestamps outlast a failed scrape. Start from
+    // the commit index, because only an adapter is sure to set `raft_running`. One of several
+    // groups may be stopped on purpose, so `started` below still counts a stopped replica that has
+    // had a term.
     let exporting = format!("(raft_commit_index unless on ({node}) up == 0)");
-    // Bystanders count only while their group is being formed, or if its voters were never scraped.
+    // Bystanders keep their group from paging only while it is being formed, or if its voters were
+    // never scraped.
     let uncounted = format!("{bystanders} and on ({group}) {VOTER} == 1");
     let counted = format!("{exporting} unless {BYSTANDER}");
-    // A node that shares its series and votes in no group does not make up for the others.
+    // A node whose groups share their series, and that votes in none of them, counts as stopped
+    // while another node is. It cannot stand in for the voters.
     let stopped = format!(
         "(raft_running == 0 and raft_member or raft_groups_shares == 0 and on ({group}) raft_running == 0)"
     );
     let running = format!("({counted} unless ({stopped}))");
     let started = format!("({counted} unless ({stopped} unless raft_current_term > 0))");
-    // Three dead targets that share a label without a role are taken for a cluster.
+    // Three or more dead targets that share a label without a role, with no live target beside
+    // them, are taken for a lost cluster.
     let labelled = format!(
         "count without ({nodes}) (up == 0 and {target} ({known} and on ({group}) {started})) > 2 \
          unless ignoring ({nodes}) up == 1"

@@ -1,8 +1,9 @@
 //! The rules that page when a server's samples of a service are too late or too few to judge it.
 //!
-//! A rate needs two samples in its window. If they arrive late, or their nodes push and have died, the
-//! other rules have no result, which looks like health. These rules count the samples in the shortest
-//! window. An idle service is heard, because its counters have samples although they do not rise.
+//! A rate needs two samples in its window. If they arrive late, or their nodes push and have died,
+//! the other rules have no result, which looks like health. These rules count the samples in the
+//! shortest window. An idle service is heard, because its counters have samples although they do
+//! not rise.
 //!
 //! Each node of a bundle has a *state*, and a service has the highest state of its nodes:
 //!
@@ -13,7 +14,7 @@
 //! | 0 | needs no alert here: its target responds without the series, or Raft's rules judge it |
 //! | -1 | has left: its series have ended, and it is no target |
 //!
-//! A process that takes its own samples, and a fleet that scrapes, do not need them.
+//! A process that takes its own samples does not need these rules, nor does a fleet that scrapes.
 
 use super::Declaration;
 use crate::labels::CLUSTER_LABELS;
@@ -25,7 +26,8 @@ use tachometer_support::late::{MAX_RELAYED_AGE, MEMORY_SECONDS, RECENT, RESTART_
 
 const RAFT: &str = "raft";
 
-/// The ID of each other bundle that judges clients, and the series of which each of its nodes has one.
+/// The ID of each other bundle that judges clients, and the series of which each of its nodes has
+/// one.
 const SERVICES: [(&str, &[&str]); 4] = [
     ("http", &["http_route_outcomes_total"]),
     ("canary", &[r#"canary_requests_total{canary!=""}"#]),
@@ -35,30 +37,34 @@ const SERVICES: [(&str, &[&str]); 4] = [
 
 /// The state of each node, according to the times of its samples.
 const SAMPLED: &str = "service:node_sampled:state";
-/// The same, but a node whose values a Pushgateway only repeats is not heard.
+/// The [`SAMPLED`] states, except that a node is not heard if a Pushgateway only repeats its
+/// values.
 const FRESH: &str = "service:node_fresh:state";
-/// The same, but a lost Raft node counts only for Raft.
+/// The [`FRESH`] states, except that a lost Raft node is unheard only for Raft, and not for its
+/// other services.
 const STATE: &str = "service:node_heard:state";
-/// Is 1 if all targets of a cluster are up. In a rule that also read a recorded series, a
-/// fleet's mirror would provide only the targets of Raft nodes.
+/// The recorded series that is 1 if all targets of a cluster are up. It is a rule of its own
+/// because, in a rule that also read a recorded series, a fleet's mirror would provide `up` only
+/// for Raft nodes.
 const ALL_UP: &str = "service:targets_up:min";
-/// The last time at which a service was seen to be unheard, or 0. It outlasts the series of the nodes.
+/// The last time at which a service was seen to be unheard, or 0. It outlasts the series of the
+/// nodes.
 const UNHEARD: &str = "service:unheard:timestamp_seconds";
-/// The same for a service whose nodes have all left.
+/// The last time at which all nodes of a service were seen to have left, or 0.
 const GONE: &str = "service:gone:timestamp_seconds";
 
 /// How long a node has a state after its series have ended.
 const RECENT_MINUTES: u64 = RECENT.as_secs() / 60;
 /// How long a service may have no node while it is deployed again.
 const REDEPLOYMENT: Duration = Duration::from_secs(300);
-/// An alert needs a lack of samples both now and in this range. Unlike `for`, that also finds a delay
-/// which empties the window only before each new sample.
+/// An alert needs a lack of samples both now and in this earlier range. A `for` clause would miss a
+/// delay that empties the window only just before each new sample.
 const EARLIER: &str = "[30s] offset 30s";
 const KEEP_FIRING: Duration = Duration::from_secs(45);
 
 const RAISED_BY: &str = "`tacho fleet` with a backend, and the generated `unheard.yml`";
 
-/// The highest state of a service is 1.
+/// The page for a service whose highest state is 1, so that none of its nodes is heard.
 pub(super) const SERVICE_UNHEARD: Declaration = Declaration {
     meaning: Meaning::new("ServiceUnheard", Role::Cluster),
     raised_by: RAISED_BY,
@@ -73,7 +79,7 @@ pub(super) const SERVICE_UNHEARD: Declaration = Declaration {
              this alert for 25 hours.",
 };
 
-/// The state of a node is 1.
+/// The warning for a single node that is not heard.
 pub(super) const SERVICE_DATA_STALE: Declaration = Declaration {
     meaning: Meaning::new("ServiceDataStale", Role::Cluster),
     raised_by: RAISED_BY,
@@ -86,7 +92,8 @@ pub(super) const SERVICE_DATA_STALE: Declaration = Declaration {
     action: "Check that it runs, its clock, and the delay of its scrapes or pushes.",
 };
 
-/// It does not page, because a clean stop looks the same.
+/// The warning for a service whose nodes have all left. It does not page, because a clean stop
+/// looks the same.
 pub(super) const SERVICE_GONE: Declaration = Declaration {
     meaning: Meaning::new("ServiceGone", Role::Cluster),
     raised_by: RAISED_BY,
@@ -121,8 +128,8 @@ pub fn rules(bundles: &[Bundle]) -> Option<Bundle> {
         series = series.step(&name, states);
         labelled.push(format!(r#"label_replace({name}, "bundle", "{id}", "", "")"#));
     }
-    // Targets that return have no series of a route until its first request. The ranges bridge a
-    // restart of the server.
+    // Clear the state once all targets are up again, because they have no series of a route until
+    // its first request. The ranges let the state survive a restart of the server.
     let unheard = format!(
         "time() * (max by ({cluster}, bundle) ({STATE}) == bool 1) \
          or 0 * ({UNHEARD} > 0) and on ({cluster}) {ALL_UP} == 1 \
@@ -148,8 +155,9 @@ pub fn rules(bundles: &[Bundle]) -> Option<Bundle> {
     Some(Bundle::new(("Unheard", "Unheard", ""), ("", "", &[]), vec![series]))
 }
 
-/// Returns the states of Raft nodes. `raft_targets.yml` watches those that are scraped or have left.
-/// This does not call `time`, so a cluster whose delay a fleet's mirror makes up for is heard.
+/// Returns PromQL for the states of Raft nodes. Nodes that are scraped or have left need no alert
+/// here, because `raft_targets.yml` watches them. The query avoids `time`, so that a late cluster
+/// is heard if a fleet's mirror makes up for its delay.
 #[inline]
 fn raft_states(nodes: &str) -> String {
     let index = "raft_commit_index";
@@ -177,7 +185,8 @@ fn service_states(selectors: &[&str], nodes: &str) -> String {
     )
 }
 
-/// Returns [`FRESH`]. If several groups may be those of a node, all of them must be dead.
+/// Returns the expression of [`FRESH`]. If several Pushgateway groups could belong to a node, it is
+/// unheard only if all of them are dead.
 #[inline]
 fn fresh_states(cluster: &str) -> String {
     let limit = MAX_RELAYED_AGE.as_secs();
@@ -186,8 +195,8 @@ fn fresh_states(cluster: &str) -> String {
     format!("{repeated} or {SAMPLED}")
 }
 
-/// Returns [`STATE`]. A lost Raft node is judged with its cluster, even if it alone had a route or a
-/// canary. The range allows for a server whose results lag behind those of the mirror.
+/// Returns [`STATE`]. A lost Raft node is judged with its cluster, even if it alone had a route or
+/// a canary. The range allows for a server whose results lag behind those of the mirror.
 #[inline]
 fn states_deferring_to_raft() -> String {
     format!(
