@@ -27,18 +27,20 @@
 //! # Ok::<(), tachometer::Error>(())
 //! ```
 //!
-//! Every call is optional. Leaving one out leaves its series empty and its cause unknown, and fires
-//! no alert. A call that begins something needs the call that ends it.
+//! Every call is optional. If you leave one out, its series stay empty, the diagnosis cannot name
+//! the causes that they would show, and no alert fires for the omission. A call that begins
+//! something needs the call that ends it.
 //!
-//! If the leader changes with every view, as in BFT protocols, use a [`Validator`] instead. If a node has
-//! more than a few dozen groups, register their probes in [`Groups`].
+//! If the leader changes with every view, as in BFT protocols, use a [`Validator`] instead. If a
+//! node has more than a few dozen groups, register their probes in [`Groups`].
 //!
 //! # Cost
 //!
-//! The calls that a write passes take no lock. They store plain words, from which a collector sets the
-//! gauges before each snapshot, and they allocate only while a backlog is longer than ever before.
-//! Changes of the role or the membership, truncations, purges and snapshots lock and allocate. So
-//! does a tick after a peer has come or gone, and two ticks a second while the log grows.
+//! The calls on the path of a write take no lock. They store plain words, from which a collector
+//! sets the gauges before each snapshot, and they allocate only while a backlog is longer than ever
+//! before. Changes of the role or the membership, truncations, purges and snapshots lock and
+//! allocate. So does a tick after a peer has come or gone, and so do two ticks a second while the
+//! log grows.
 //!
 //! # Serving
 //!
@@ -60,15 +62,15 @@
 //! A complete snapshot shows no step of a node without the earlier steps that its loop has
 //! reported:
 //!
-//! - The applied index is at most the commit index. That, and each follower's index, is at most the
-//!   last index.
+//! - The applied index is at most the commit index. The commit index and each follower's index are
+//!   at most the last index.
 //! - No more writes have succeeded, and no more commits are timed, than the commit index covers.
 //! - No more requests to a peer have succeeded than were sent.
 //!
-//! The probe reads the indexes again after the snapshot's cut. They can therefore be slightly newer
-//! than the histograms, and than the series of other nodes in the process. With openraft, the
-//! applied index and the followers' progress are those that the node last reported, and can be
-//! older.
+//! The probe reads the indexes again after the snapshot has collected the counters and histograms.
+//! The indexes can therefore be slightly newer than the histograms, and than the series of other
+//! nodes in the process. With openraft, the applied index and the followers' progress are those
+//! that the node last reported, and can be older.
 //!
 //! # Limits of the measurements
 //!
@@ -85,7 +87,8 @@
 //!   leader changes, a batch can be missed or counted twice, so count writes with
 //!   `raft_proposals_total`.
 //! - A write that fails or is cancelled after 1 ms or more is listed among the slowest with the ID
-//!   0, but is not in the histogram. With `raft`, this and the `response` stage need [`Writes`].
+//!   0, but is not in the histogram. With `raft`, both that listing and the `response` stage need
+//!   [`Writes`].
 //! - A node that stops has a `raft_running` of 0, and its leader reports it as silent. After a
 //!   panic or a fatal error of openraft, `RaftNodeFailed` fires until the probe is unregistered or
 //!   has a new node. Dropping the probe does not end it.
@@ -95,17 +98,17 @@
 //!
 //! # Limits of the diagnosis
 //!
-//! These cases affect only the sentence. `docs/diagnosis.md` has the causes, and the more common
-//! limits.
+//! These cases affect only the diagnosis, and not whether an alert fires. `docs/diagnosis.md` has
+//! the causes, and the more common limits.
 //!
-//! - If all nodes get the same fault, some can have their own entries until the next scrape of the
+//! - If all nodes get the same fault, some can be reported separately until the next scrape of the
 //!   others.
 //! - A slow or failing link has the cause `cpu` if one of its ends waits 250 ms per second for a
 //!   CPU, and longer than it runs, unless a good link shows that such waits do no harm.
 //! - A leader that has just stalled does not blame the network for trouble with all of its
 //!   followers, unless the round trips have been slow for 30 s.
-//! - If a process was paused in the last minute, its storage is not blamed for rare operations of
-//!   up to 2.5 times that long.
+//! - If a process was paused in the last minute, its storage is not blamed for rare operations that
+//!   take up to 2.5 times as long as the pause.
 //! - An operation that hangs for over 30 s on a starved node is blamed instead of the CPU.
 //! - If elections are frequent and nearly all writes fail, the cause is `overload` if healthy
 //!   storage is busy for half of the time.

@@ -11,14 +11,16 @@ pub(crate) const MS: u64 = 1_000_000;
 /// Work that blocks a node for this long is slow on any storage.
 pub(crate) const STALL_NS: u64 = 50 * MS;
 
-/// A leader does not serve while a commit, an operation or its loop has been outstanding for longer.
+/// A leader does not serve while a commit, an operation or its loop has been outstanding for
+/// longer.
 pub(crate) const STALL_LIMIT: Duration = Duration::from_secs(3);
 
-/// A reading of the clock. The difference to a later one is zero.
+/// A reading of the clock. Subtracting a later reading gives zero.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Instant(pub u64);
 
-/// A reading of a node's [running time](crate::primitives::watchdog). The difference to a later one is zero.
+/// A reading of a node's [running time](crate::primitives::watchdog). Subtracting a later reading
+/// gives zero.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct RunningTime(pub u64);
 
@@ -67,7 +69,8 @@ impl Span {
     pub const ZERO: Span = Span(0);
     pub const MAX: Span = Span(u64::MAX);
 
-    /// The clock must have been read before, because that measures the length of a tick.
+    /// Converts a duration to ticks. The clock must have been read before, because the first
+    /// reading measures the length of a tick.
     pub fn of(duration: Duration) -> Span {
         let ticks = (duration.as_nanos() << 32) / u128::from(Span(1 << 32).ns().max(1));
         ticks.try_into().map_or(Span::MAX, Span)
@@ -87,8 +90,8 @@ impl Span {
         Span(self.0.saturating_sub(other.0))
     }
 
-    /// Returns by how much a total has grown since an `earlier` reading. A reading that races with the
-    /// start of a busy clock can be slightly too low, and even negative.
+    /// Returns by how much a total has grown since an `earlier` reading. A reading that races with
+    /// the start of a busy clock can be slightly too low, and even negative.
     #[inline(always)]
     pub fn increase_since(self, earlier: Span) -> Span {
         Span((self.0.wrapping_sub(earlier.0) as i64).max(0) as u64)

@@ -20,7 +20,7 @@ pub(super) fn scope_of(registry: &Registry, group: &str) -> Result<Registry, Err
     registry.scope([(LABEL, group)])
 }
 
-/// Collects, or amends a snapshot if it is given one.
+/// A probe's collector. It collects if it is called with `None`, and otherwise amends a snapshot.
 type Collector = Box<dyn Fn(Option<&mut Amendments>) + Send + Sync>;
 
 /// The part of a probe that does not depend on its adapter.
@@ -28,7 +28,8 @@ pub(super) struct Group {
     pub name: Arc<str>,
     pub timeline: Arc<Timeline>,
     pub symptoms: Arc<Symptoms>,
-    /// Whether only the collectors can tell that the replica has changed.
+    /// Whether the replica reports no changes by itself, so that its collectors must run in every
+    /// scan.
     pub is_polled: bool,
     collectors: Mutex<Vec<Collector>>,
 }
@@ -64,7 +65,8 @@ impl Group {
         }
     }
 
-    /// This has no timeout, so it does not wait for a collector, which may be blocked in the application's code.
+    /// Lets the collectors amend a snapshot, unless they are running. Amending has no timeout, so
+    /// it must not wait for a collector that may be blocked in the application's code.
     pub fn amend(&self, amendments: &mut Amendments) {
         let Some(collectors) = self.collectors.try_lock() else { return };
         for collector in collectors.iter() {

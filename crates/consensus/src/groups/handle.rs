@@ -10,7 +10,8 @@ use std::sync::Arc;
 use tachometer_engine::adapter::{Amendments, Carried};
 use tachometer_engine::{Error, WeakRegistry};
 
-/// What the scope of a group carries.
+/// The data that [`Groups::group`](super::Groups::group) attaches to a scope, so that a probe that
+/// is registered there joins the table.
 pub(crate) struct GroupScope {
     table: AssertUnwindSafe<Arc<Table>>,
     name: Arc<str>,
@@ -69,14 +70,16 @@ impl RowHandle {
         self.group.add_collector(owner, collect, amend);
     }
 
-    /// Removes the row, unless it is that of a later probe. The caller must hold no lock that a collector takes.
+    /// Removes the row, unless a later probe has replaced it. The caller must hold no lock that a
+    /// collector takes.
     pub fn remove(&self) {
         self.table.shards.remove(&self.group.name, |group| Arc::ptr_eq(group, &self.group));
     }
 }
 
 impl Drop for RowHandle {
-    /// A scan can hold the last reference to the probe, so this leaves the row to the next one.
+    /// Marks the row as abandoned, and leaves its removal to the next scan. The row cannot be
+    /// removed here, because this may run inside a scan that held the last reference to the probe.
     fn drop(&mut self) {
         self.timeline().summarize(|summary| {
             summary.is_abandoned = true;

@@ -1,10 +1,12 @@
 //! Many Raft groups on one node, which share their series.
 //!
-//! Each group has the ordinary probe, and a [row] in the node's [table]. Before each snapshot, a scan looks at
-//! a few words of each probe, and runs the collectors of those that have done anything but exchange heartbeats.
-//! Its [totals] count the rows by their [trouble]s, and have a few examples of each, which get a [promotion].
+//! Each group has the ordinary probe, and a [row] in the node's [table]. Before each snapshot, a
+//! scan looks at a few words of each probe, and runs the collectors of those that have done
+//! anything but exchange heartbeats. The scan's [totals] count the rows by [trouble], and pick a
+//! few *examples* of each trouble. The examples get series of their own; see [promotion].
 //!
-//! The scan decides no alert. A trouble only has to begin before the condition of any rule does.
+//! The scan decides no alert. It only has to find a trouble before any rule would, so that the
+//! group has its series in time.
 
 mod group;
 mod handle;
@@ -31,8 +33,9 @@ use tachometer_support::sync::Mutex;
 /// The Raft groups of one node, if it has more than a few dozen.
 ///
 /// The groups record into one set of counters and histograms, with the labels `group="(other)"` and
-/// `remainder="true"`, and `raft_groups` counts them by their condition. A few groups with each kind of trouble are
-/// *promoted*: they get series of their own, so that alerts and the diagnosis name them.
+/// `remainder="true"`, and `raft_groups` counts them by their condition. A few groups with each
+/// kind of trouble are *promoted*: they get series of their own, so that alerts and the diagnosis
+/// name them.
 ///
 /// ```
 /// use tachometer::Registry;
@@ -44,8 +47,8 @@ use tachometer_support::sync::Mutex;
 /// # Ok::<(), tachometer::Error>(())
 /// ```
 ///
-/// This works with the probes of all Raft adapters. A node must have the same Raft ID in all of its groups, and
-/// a group the same name on all nodes. Clones refer to the same groups.
+/// This works with the probes of all Raft adapters. A node must have the same Raft ID in all of its
+/// groups, and a group the same name on all nodes. Clones refer to the same groups.
 #[derive(Clone)]
 pub struct Groups {
     registry: Registry,
@@ -55,11 +58,12 @@ pub struct Groups {
 tachometer_engine::debug! { Groups { registry } }
 
 impl Groups {
-    /// Registers the shared series in `registry`, or returns the groups that it already has. If the process has
-    /// several nodes, give each a [scope](Registry::scope).
+    /// Registers the shared series in `registry`, or returns the groups that it already has. If the
+    /// process has several nodes, give each a [scope](Registry::scope).
     ///
     /// # Errors
-    /// Fails like [`Probe::register`](crate::consensus::Probe::register), and if `registry` has the label `group` or `remainder`.
+    /// Fails like [`Probe::register`](crate::consensus::Probe::register), and if `registry` has the
+    /// label `group` or `remainder`.
     pub fn register(registry: &Registry) -> Result<Groups, Error> {
         let existing = attached(registry, "", Mutex::<Option<Arc<Table>>>::default);
         let mut existing = existing.lock();
@@ -70,11 +74,12 @@ impl Groups {
         Ok(Groups { registry: registry.clone(), table })
     }
 
-    /// Returns the scope in which to register the probe of the group `name`. That call reports an invalid name. A
-    /// second probe of a group replaces the first.
+    /// Returns the scope in which to register the probe of the group `name`. That call reports an
+    /// invalid name. A second probe of a group replaces the first.
     ///
-    /// The group ends when its probe or this scope is unregistered. A member that is only dropped stays, and counts
-    /// as stopped. Anything else in this scope, including a probe in a nested scope, has series of its own.
+    /// The group ends when its probe or this scope is unregistered. A member that is only dropped
+    /// stays, and counts as stopped. Anything else in this scope, including a probe in a nested
+    /// scope, has series of its own.
     pub fn group(&self, name: impl AsRef<str>) -> Registry {
         let name = name.as_ref();
         let (scope, error) = match scope_of(&self.registry, name) {
@@ -84,7 +89,8 @@ impl Groups {
         carrying(scope, GroupScope::new(self.table.clone(), name, error))
     }
 
-    /// Promotes the group `name` from the next snapshot on, whatever its condition. It need not exist yet.
+    /// Promotes the group `name` from the next snapshot on, whatever its condition. It need not
+    /// exist yet.
     pub fn pin(&self, name: impl AsRef<str>) {
         self.table.pinned.lock().insert(name.as_ref().into());
     }

@@ -1,4 +1,5 @@
-//! Numbers the nodes, so that a scan compares no names, and takes back the numbers that nothing uses any more.
+//! Gives each node a number, so that a scan compares no names, and reuses the numbers of nodes that
+//! have left.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -6,11 +7,13 @@ use std::sync::Arc;
 /// The number by which a table knows a node.
 pub(super) type NodeNumber = u32;
 
-/// A sweep calls `begin_sweep`, then `keep` for each number in use, and then `end_sweep`. Scans can go on
-/// meanwhile, because a number is also kept if it is looked up.
+/// The names and numbers of the nodes.
+///
+/// A *sweep* frees the unused numbers. It calls `begin_sweep`, then `keep` for each number in use,
+/// and then `end_sweep`. Scans can go on meanwhile, because looking a number up also keeps it.
 #[derive(Default)]
 pub(super) struct Nodes {
-    /// By number. A free one has `None`.
+    /// The node with each number, or `None` if the number is free.
     entries: Vec<Option<Entry>>,
     numbers: HashMap<Arc<str>, NodeNumber, foldhash::fast::RandomState>,
 }

@@ -1,29 +1,34 @@
 //! How much of a group's recent work has failed or was late.
 //!
-//! Among thousands of groups, some always have a few bad requests. These must neither hide the worst group, nor take
-//! turns as examples. So groups are ranked by a share of counts that fade.
+//! Among thousands of groups, some always have a few bad requests. Such groups must not hide the
+//! worst one, or take turns as examples. So groups are ranked by their share of bad operations,
+//! from counts that decay over time.
 
 use super::trouble::{Condition, Subject};
 use crate::recording::symptoms::{CLIENTS, Symptoms};
 use crate::series::{KINDS, Kind};
 
-/// The seconds in which a count halves. Work that has not failed or been late for this long is no trouble.
+/// The seconds in which a count decays to half. A trouble ends once nothing has failed or been late
+/// for this long.
 const HALF_LIFE: f32 = 15.0;
-/// One bad operation among good ones is no trouble, but two within a half-life are.
+/// The least count of bad operations that is a trouble. One bad operation among good ones is below
+/// it, and two within a half-life reach it.
 const LEAST_COUNT: f32 = 1.5;
-/// Half of the least share that any rule reports.
+/// The least share of bad operations that is a trouble. It is half of the least share that any rule
+/// reports.
 const LEAST_SHARE: f32 = 0.005;
-/// So many good operations are assumed, because few say little about a share.
+/// This many good operations are added to the divisor of each share, so that a group with very few
+/// operations does not rank as the worst.
 const ASSUMED_GOOD: f32 = 10.0;
 
-/// The kinds of which a row does not know how many there are.
+/// The kinds of operation whose total a row does not know. It only learns of the late ones.
 const UNCOUNTED: [Kind; 3] = [Kind::Append, Kind::Apply, Kind::RoundTrip];
 
 /// The time between two scans.
 #[derive(Clone, Copy)]
 pub(super) struct ScanInterval {
     seconds: f32,
-    /// What remains of a count.
+    /// The factor by which a count decays in this time.
     factor: f32,
 }
 
@@ -45,10 +50,12 @@ impl Bad {
         self.seconds_ago = if count > 0 { 0.0 } else { self.seconds_ago + interval.seconds };
     }
 
-    /// Returns the share in `all`, or zero if that is no trouble.
+    /// Returns the share of these bad operations among `all`, or zero if they are too few or too
+    /// old to be a trouble.
     fn share_in(self, all: f32) -> f32 {
         let share = self.count / (all.max(self.count) + ASSUMED_GOOD);
-        // In a group with hardly any work, even one bad operation is most of it.
+        // In a group with hardly any work, a single bad operation is enough if it is most of the
+        // work.
         let is_majority = 2.0 * self.count > all;
         let is_enough = self.count >= LEAST_COUNT || is_majority;
         let is_trouble = is_enough && share >= LEAST_SHARE && self.seconds_ago <= HALF_LIFE;
@@ -56,7 +63,8 @@ impl Bad {
     }
 }
 
-/// The fading counts of each [`Kind`]. Of the [`UNCOUNTED`] ones, `late` counts the scans that found any.
+/// The decaying counts of each [`Kind`] of operation. For the [`UNCOUNTED`] kinds, `late` counts
+/// the scans that found a late operation, and not the operations.
 #[derive(Default)]
 pub(super) struct RecentOutcomes {
     all: [f32; KINDS],
@@ -78,7 +86,8 @@ impl RecentOutcomes {
             let client = CLIENTS.iter().position(|client| *client as usize == kind);
             let late = symptoms.map_or(0, |symptoms| symptoms.late[kind].take());
             let mut failed = symptoms.map_or(0, |symptoms| symptoms.failed[kind].take());
-            // A follower refuses proposals and reads in order to redirect their clients.
+            // Ignore the failures on a follower, which refuses proposals and reads in order to
+            // redirect their clients.
             if !is_leader && (kind == Kind::Write as usize || kind == Kind::Read as usize) {
                 failed = 0;
             }
@@ -90,15 +99,15 @@ impl RecentOutcomes {
         }
     }
 
-    /// Whether the counts no longer matter.
+    /// Whether the counts have decayed so far that they can be dropped.
     pub fn has_faded(&self) -> bool {
-        // One more bad operation would not lift such a count to `LEAST_COUNT`.
+        // A count is small if one more bad operation would not lift it to `LEAST_COUNT`.
         let is_small = |bad: &Bad| bad.count < LEAST_COUNT - 1.0;
         self.all.iter().all(|all| *all < ASSUMED_GOOD / 2.0)
             && self.late.iter().chain(&self.failed).all(is_small)
     }
 
-    /// Returns the share of the recent clients that `hanging` ones are.
+    /// Returns the share of the recent requests that are `hanging`.
     pub fn hanging_share(recent: Option<&RecentOutcomes>, hanging: f32) -> f32 {
         let all = recent.map_or(0.0, |it| CLIENTS.iter().map(|kind| it.all[*kind as usize]).sum());
         hanging / (all.max(hanging) + ASSUMED_GOOD)

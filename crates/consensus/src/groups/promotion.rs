@@ -1,4 +1,5 @@
-//! Gives the examples and the pinned groups series of their own, and ends those when they are no longer needed.
+//! Gives the examples and the pinned groups series of their own, and ends those when they are no
+//! longer needed.
 
 use super::group::{Group, scope_of};
 use super::remainder::Remainder;
@@ -13,11 +14,13 @@ use std::time::Duration;
 use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_engine::{Error, Gauge, Registry, WeakRegistry};
 
-/// The number of groups that can be promoted besides the pinned ones. `raft_groups` counts the others.
+/// The number of groups that can be promoted besides the pinned ones. `raft_groups` counts the
+/// others.
 const MAX_PROMOTED: usize = 48;
 /// A group keeps its series for this long after it was last needed, so that its alerts can resolve.
 const HOLD: Duration = Duration::from_secs(60);
-/// A group that has been an example for this long may have fired an alert, so it stays while its trouble does.
+/// A group that has been an example for this long may have fired an alert. It then keeps its series
+/// for as long as it has the trouble, even if others replace it as examples.
 const ESTABLISHED: Duration = Duration::from_secs(4);
 
 pub(super) struct Promotions {
@@ -39,7 +42,7 @@ struct Promoted {
 /// A group's time as an example.
 #[derive(Clone, Copy)]
 struct Example {
-    /// Its most urgent trouble, and since when it has stood for that.
+    /// The most urgent trouble of which the group is an example. `since` is when it became one.
     trouble: Condition,
     since: Instant,
     chosen_at: Instant,
@@ -70,7 +73,8 @@ impl Example {
             self.needed_at = now;
             return true;
         }
-        // Otherwise it would page, although a leader that has not promoted it may serve it.
+        // A replica without a quorum loses its series at once. They would page, although the group
+        // may be served by a leader that has not promoted it.
         !conditions.has(Condition::NoQuorum) && (now - self.needed_at).duration() < HOLD
     }
 }
@@ -118,7 +122,8 @@ impl Promotions {
             shards.set_promoted(&group, false, totals);
             self.ending.insert(name, series);
         }
-        // `get_mut` acquires the updates of those who have held the series.
+        // Unregister the series of ended promotions once no thread holds them. `get_mut` has
+        // acquire ordering, so the last updates of those threads are visible here.
         self.ending.retain(|_, series| Arc::get_mut(series).map(|it| it.unregister()).is_none());
 
         for (name, Wanted { group, trouble }) in wanted {
@@ -136,7 +141,7 @@ impl Promotions {
         }
     }
 
-    /// Returns the groups whose promotion ends, if there are `spare` places for former examples.
+    /// Returns the groups whose promotion ends. At most `spare` former examples keep their series.
     fn unneeded(
         &mut self,
         shards: &Shards,
@@ -168,7 +173,8 @@ impl Promotions {
     fn promote(&mut self, remainder: &Remainder, group: &Arc<Group>) -> Result<(), Error> {
         let Some(registry) = self.registry.upgrade() else { return Ok(()) };
         let series = Series::register(&scope_of(&registry, &group.name)?)?;
-        // What the group has done so far belongs to the remainder.
+        // Collect before the handover, so that what the group has done so far goes to the
+        // remainder.
         group.collect();
         group.timeline.hand_over(&series);
         group.collect();

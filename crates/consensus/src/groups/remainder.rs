@@ -13,8 +13,8 @@ use tachometer_engine::adapter::giving_way;
 use tachometer_engine::{Error, Gauge, Kind, Registry, WeakRegistry};
 use tachometer_support::sync::Mutex;
 
-/// The gauges that also make sense for many groups. Rules would draw wrong conclusions from any combination of
-/// the others.
+/// The gauges that the remainder exports. The others describe a single group, and the rules would
+/// draw wrong conclusions from any way of combining them.
 const NODE_GAUGES: [&str; 6] = [
     "raft_node_info",
     "raft_node_state",
@@ -24,17 +24,18 @@ const NODE_GAUGES: [&str; 6] = [
     "raft_follower_partitions",
 ];
 
-/// The one counter that the rules take for that of a single group.
+/// The only counter that the remainder hides, because the rules would read its sum as the time
+/// served by a single group.
 const SERVING_TIME: &str = "raft_serving_seconds_total";
 
 pub(super) struct Remainder {
     pub scope: WeakRegistry,
-    /// What the probes record into. None of its gauges is exported.
+    /// The shared series that the probes record into. The gauges of these handles are not exported.
     pub series: Arc<Series>,
-    /// The same, with the [`NODE_GAUGES`].
+    /// Other handles of the same series, in which the [`NODE_GAUGES`] are exported.
     of_node: Arc<Series>,
     metrics: RaftGroupsMetrics,
-    /// By the number of each node.
+    /// The gauges about each node, indexed by its number.
     nodes: Mutex<Vec<NodeGauges>>,
 }
 
@@ -43,7 +44,8 @@ pub(super) struct Remainder {
 struct NodeGauges {
     of_member: Option<[Gauge; 2]>,
     of_own: Option<[Gauge; 3]>,
-    /// This one stays, so that the rules can tell a node that has given up its groups from one that is gone.
+    /// Unlike the others, this gauge stays when the node has no groups left. The rules can then
+    /// tell a node that has given up its groups from one that is gone.
     expected: Option<[Gauge; 1]>,
     awaiting: Option<[Gauge; 1]>,
 }
@@ -71,7 +73,8 @@ impl Remainder {
         })
     }
 
-    /// Tells the rules that the counts include the group `name`, for as long as the result exists.
+    /// Exports `raft_groups_promoted` for the group `name` until the result is dropped. That tells
+    /// the rules that the node's counts include this group.
     pub fn list(&self, name: &str) -> Gauge {
         let listing = self.metrics.promoted.member([name]);
         listing.set(1.0);
@@ -82,7 +85,7 @@ impl Remainder {
     pub fn published_nodes(&self) -> Vec<NodeNumber> {
         let mut published = Vec::new();
         for (number, gauges) in (0..).zip(self.nodes.lock().iter()) {
-            // The other gauges exist only together with one of these.
+            // Testing two is enough: a node's other gauges exist only together with one of these.
             if gauges.of_member.is_some() || gauges.expected.is_some() {
                 published.push(number);
             }
@@ -127,7 +130,8 @@ impl Remainder {
     fn publish_node(&self, gauges: &mut NodeGauges, counts: &NodeCounts, name: [&str; 1]) {
         let Series { raft, condition, .. } = &*self.of_node;
         let metrics = &self.metrics;
-        // From the role, a fleet learns that other voters would report the loss of a node.
+        // The role is a placeholder. A fleet needs one to learn that other voters would report the
+        // loss of this node.
         let values = [NodeState::Follower.value(), counts.served.into()];
         set(&mut gauges.of_member, counts.own + counts.listed > 0, values, || {
             [&raft.node_state, &metrics.served].map(|family| family.member(name))

@@ -8,18 +8,20 @@ use crate::time::Instant;
 use std::time::Duration;
 use tachometer_catalogue::raft::NodeState;
 
-/// A wait of this length is a trouble. The rules begin at 2 or 3 s, and the silence of an idle link rests at 1 s.
+/// A wait of this length is a trouble. It is below the 2 or 3 s at which the rules begin, and above
+/// the 1 s at which the silence of an idle link stops growing.
 pub(super) const LONG_WAIT: Duration = Duration::from_millis(1_500);
-/// The same for a snapshot, for which they begin at 30 s.
+/// An operation on a snapshot that takes this long is a trouble. The rules begin at 30 s.
 const LONG_SNAPSHOT: Duration = Duration::from_secs(25);
 
 /// The state of a replica, as its collectors have last found it.
 #[derive(Default)]
 pub(super) struct ReplicaState {
     pub conditions: Conditions,
-    /// Whether they can find nothing new unless the probe's progress changes.
+    /// Whether the collectors can find nothing new unless the probe's progress changes.
     pub is_settled: bool,
-    /// Whether the row can end. That of a dropped probe stays to show a failure, or a member that is missing.
+    /// Whether the row can be removed. The row of a dropped probe stays if it has a failure to
+    /// show, or if the replica is still a member and so is missing.
     pub is_gone: bool,
     pub node: Option<NodeNumber>,
     pub last_leader: Option<NodeNumber>,
@@ -45,12 +47,13 @@ impl ReplicaState {
         let has_work = service.has_work || !ages.snapshot.is_zero();
         let mut conditions = Conditions::default();
         conditions.set(Failed, has_failed);
-        // Without work, each scan sees for itself whether the loop has stalled.
+        // Take the collectors' word only if work waits. Otherwise they may not run again, and each
+        // scan reads the watchdog itself.
         conditions.set(LoopStalled, has_work && service.is_loop_stalled);
         conditions.set(LogStalled, ages.log_write > LONG_WAIT);
         conditions.set(ApplyStalled, ages.apply > LONG_WAIT || ages.snapshot > LONG_SNAPSHOT);
-        // A turn includes the loop's appends and applies, so a long one is blamed on the loop only if
-        // nothing else explains it.
+        // A turn includes the loop's appends and applies, so a long one is blamed on the loop only
+        // if nothing else explains it.
         if ages.turn > LONG_WAIT && !conditions.has_any(Conditions::TROUBLED) {
             conditions.set(LoopStalled, true);
         }
@@ -59,8 +62,9 @@ impl ReplicaState {
         conditions.set(Serving, service.is_serving);
         conditions.set(Idle, summary.is_idle);
         conditions.set(Stopped, !summary.is_running);
-        // An outgoing voter of a joint change is no member, but it campaigns if it misses the end of the change.
-        // Its leader then counts it as served. If this node did not expect that, the surplus would hide a lost group.
+        // A replica that is no member but keeps campaigning needs a leader too. That happens to an
+        // outgoing voter that misses the end of a joint change. Its leader counts it as served, and
+        // unless this node counts it as expected, the surplus would hide a lost group.
         let stranded_since =
             summary.campaigning_since.filter(|_| summary.is_running && !summary.is_member);
         // A member that has failed still needs service, unlike one that was stopped.

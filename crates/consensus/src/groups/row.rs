@@ -1,7 +1,9 @@
-//! The row of one group: what a scan remembers of its probe, and how it finds the group's conditions.
+//! The row of one group: what a scan remembers of its probe, and how it finds the group's
+//! conditions.
 //!
-//! With many groups, a scan's cost is its cache misses. So a row points directly to the few words that can change
-//! without any work: the watchdog of the loop, and the links. All else comes from the probe's own collectors.
+//! With many groups, a scan's cost is its cache misses. So a row points directly to the few words
+//! that can change without any work: the watchdog of the loop, and the links. All else comes from
+//! the probe's own collectors.
 
 use super::group::Group;
 use super::nodes::{NodeNumber, Nodes};
@@ -24,7 +26,8 @@ use tachometer_catalogue::thresholds::Latencies;
 use tachometer_engine::adapter::prefetch;
 use tachometer_support::sync::Mutex;
 
-/// After a trouble has lasted this long, the series of a replica would page.
+/// A replica counts as unserved once it has lacked service for this long. With series of its own,
+/// it would page by then.
 const UNSERVED_AFTER: Duration = Duration::from_millis(3_500);
 /// A group flaps after this many changes of its leader, each within `FLAPPING_GAP` of the next.
 const FLAPPING_CHANGES: u32 = 3;
@@ -72,7 +75,8 @@ pub(super) struct Row {
     peers: Vec<PeerRow>,
     /// The other members. A follower of openraft has a link only to its leader.
     unlinked: Vec<NodeNumber>,
-    /// Empty unless the replica leads, or stands in for a leader that they do not know.
+    /// The removed replicas that may still expect service. This is empty unless the replica leads,
+    /// or counts them in place of a leader that they do not know.
     former_members: Vec<FormerMemberRow>,
     outcomes: Option<Box<RecentOutcomes>>,
     /// The number of recent changes of the leader, and the time of the last.
@@ -92,11 +96,12 @@ struct PeerRow {
     behind_since: Instant,
 }
 
-/// A node whose replica may not know that it was removed. That node then expects the group to be served, and finds
-/// no quorum. So the leader counts it like a member that does not respond.
+/// A node whose replica was removed from the group, and may not know it. That node still expects
+/// the group to be served, and finds no quorum. So the leader counts it like a member that does not
+/// respond.
 struct FormerMemberRow {
     node: NodeNumber,
-    /// Its requests for a vote.
+    /// How often it has asked for a vote.
     requests: u32,
     expires_at: Instant,
 }
@@ -136,8 +141,8 @@ impl Row {
         }
     }
 
-    /// Brings the row and the group's counters up to date, and adds it to the totals. Returns `false` instead if
-    /// the replica has left its group, and its probe is gone.
+    /// Brings the row and the group's counters up to date, and adds it to the totals. Returns
+    /// `false` instead if the replica has left its group, and its probe is gone.
     #[inline]
     pub fn scan(&mut self, scan: &mut Scan<'_>) -> bool {
         let arrivals = self.symptoms.arrivals.each_ref().map(Arrivals::take);
@@ -147,8 +152,8 @@ impl Row {
         let silence = self.loop_silence(scan);
         let mut hears_quorum = self.read_links(scan);
 
-        // The collectors are the expensive part of a scan, so they run only if they may find something new.
-        // Work in progress has no digest, because its age grows.
+        // The collectors are the expensive part of a scan, so they run only if they may find
+        // something new. `progress` is `None` while work is in progress, whose age keeps growing.
         let has_worked = progress.is_none() || progress != self.progress;
         let has_news = has_changed || has_clients || has_worked;
         let mut commits = 0;
@@ -163,7 +168,7 @@ impl Row {
 
         let has_bad_outcomes = self.symptoms.bad_outcomes.take() > 0;
         let has_load = has_clients || commits > 0;
-        // Counts that exist have to fade, even if nothing is added.
+        // Update existing counts even if there is nothing to add, so that they decay.
         if has_bad_outcomes || has_load || self.outcomes.is_some() {
             let outcomes = self.outcomes.get_or_insert_default();
             let symptoms = has_bad_outcomes.then_some(&*self.symptoms);
@@ -188,14 +193,16 @@ impl Row {
         true
     }
 
-    /// Whether the collectors have to run even if the probe has done nothing. A replica that is not settled
-    /// may have waits that grow, and only the collectors set the gauges of a promoted group.
+    /// Whether the collectors have to run even if the probe has done nothing. A replica that is not
+    /// settled may have waits that grow, and only the collectors set the gauges of a promoted
+    /// group.
     #[inline]
     fn changes_with_time(&self) -> bool {
         !self.state.is_settled || self.conditions.has(Condition::Promoted)
     }
 
-    /// Whether a leader that did not serve has a quorum and a running loop again. That changes no index.
+    /// Whether a leader that did not serve has a quorum and a running loop again. Such a recovery
+    /// changes no index, so the probe's progress does not show it.
     #[inline]
     fn may_have_recovered(&self, hears_quorum: bool, silence: Option<Expectation>) -> bool {
         let last = self.state.conditions;
@@ -213,7 +220,8 @@ impl Row {
         Some(progress)
     }
 
-    /// If the loop has been silent for long without being declared idle, returns what is expected of it.
+    /// If the loop has been silent for long without being declared idle, returns whether it was
+    /// expected to tick.
     #[inline]
     fn loop_silence(&self, scan: &Scan<'_>) -> Option<Expectation> {
         let watchdog = &self.timeline.watchdog;
@@ -224,7 +232,8 @@ impl Row {
         (silence.duration > STALL_LIMIT).then_some(silence.expectation)
     }
 
-    /// Counts the heartbeats, and finds the silent followers. Returns `false` if they are too many for a quorum.
+    /// Publishes the traffic of each link, and marks the silent followers. Returns `false` if too
+    /// many are silent for a quorum.
     #[inline]
     fn read_links(&mut self, scan: &Scan<'_>) -> bool {
         let is_leader = self.state.conditions.has(Condition::Leading);
@@ -256,18 +265,21 @@ impl Row {
         silent == 0 || 2 * silent < voters
     }
 
-    /// Runs the probe's collectors, and takes note of their findings. Returns the number of new commits.
+    /// Runs the probe's collectors, and copies what they found into the row. Returns the number of
+    /// new commits.
     #[inline(never)]
     fn examine(&mut self, scan: &Scan<'_>) -> u64 {
         self.timeline.sampling.expect(&scan.limits);
         self.group.collect();
-        // A node stops before its members are dropped, so these are complete if it still runs afterwards.
+        // Read the members before the summary. A node stops before its members are dropped, so the
+        // list is complete if the summary still shows the node running.
         let members = self.timeline.binding.members();
         let summary = self.timeline.summarize(|summary| summary.clone());
         let nodes = &mut *scan.nodes.lock();
         let before =
             std::mem::replace(&mut self.state, ReplicaState::new(&summary, nodes, scan.now));
-        // Only the collectors see the changes of a polled replica, and record the skipped operations.
+        // Keep running the collectors if the replica is polled, or if sampled timing skips
+        // operations. Only the collectors see the former's changes, and record the latter.
         self.state.is_settled &= !self.group.is_polled && !self.timeline.sampling.is_skipping();
         if summary.refuses_proposals && self.state.conditions.has(Condition::Leading) {
             let since =
@@ -278,7 +290,8 @@ impl Row {
         }
 
         if self.state.is_stopped_member {
-            // The members end with the probe, but the group still depends on them.
+            // Keep the last known members of a stopped replica. The probe drops its members, but
+            // the group still has them.
             self.state.membership = before.membership;
             for peer in self.peers.iter().filter(|peer| peer.membership.is_listed()) {
                 self.unlinked.push(peer.node);
@@ -353,7 +366,7 @@ impl Row {
         found.set(NoQuorum, lacks_quorum);
         found.set(Serving, found.has(Serving) && hears_quorum && silence.is_none());
         match silence {
-            // The age of an operation that blocks the loop shows the stall.
+            // A stalled append or apply blocks the loop, and is already reported as the trouble.
             Some(Expectation::Ticks) if found.has(LogStalled) || found.has(ApplyStalled) => {}
             Some(Expectation::Ticks) => found.set(LoopStalled, true),
             Some(_) if !found.has_any(Conditions::TROUBLED) => found.set(Idle, true),
@@ -363,11 +376,13 @@ impl Row {
         let mut all = found;
         let mut report = |trouble, subject, severity: f32| {
             all.set(trouble, true);
-            // A replica without a quorum pages unless its group is seen to be served. So it is chosen only in
-            // the way that other nodes can repeat.
+            // A replica without a quorum is an example only of that trouble. Its series would page
+            // unless its leader has promoted the group too, so it must be chosen by the rank that
+            // all nodes share.
             if trouble == NoQuorum || !lacks_quorum {
                 let severity = if is_promoted { severity * HYSTERESIS } else { severity };
-                // The bits of floats that are not negative have the same order.
+                // Rank by the float's bits, which for numbers that are not negative have the same
+                // order.
                 let rank = (Reverse(severity.to_bits()), self.hash);
                 scan.totals.offer(Class { trouble, subject }, rank, &self.group);
             }
@@ -405,7 +420,8 @@ impl Row {
             }
         }
         for former in &self.former_members {
-            // Only the series of a leader show that its group is served.
+            // Promote the group on its leader once a former member asks for votes. Only the
+            // leader's series show that the group is served, and so keep that member from paging.
             if former.requests > 0 && found.has(Leading) {
                 report(FollowerSilent, Subject::FormerMember(former.node), 0.0);
             }
@@ -421,7 +437,8 @@ impl Row {
         let Row { state, conditions, .. } = self;
         *totals.with_conditions(*conditions) += 1;
         let Some(node) = state.node else { return };
-        // A leader whose loop is silent without being stalled counts like one that is declared idle.
+        // A leader whose loop is silent but not stalled counts as serving, like one that is
+        // declared idle.
         let is_idle_leader = conditions.has(Condition::Idle)
             && state.conditions.has(Condition::Serving)
             && !conditions.has(Condition::NoQuorum);
@@ -431,7 +448,7 @@ impl Row {
         own.own += 1;
         own.expected += u32::from(state.needs_leader);
         own.served += served;
-        // A promoted group has these gauges itself.
+        // Leave out a promoted group, which exports these gauges in its own series.
         if !conditions.has(Condition::Promoted) {
             own.led += u32::from(is_leader);
             own.followed += u32::from(!is_leader && state.needs_leader);
@@ -452,10 +469,12 @@ impl Row {
         for former in &self.former_members {
             let counts = totals.node(former.node);
             counts.listed += 1;
-            // A follower has a leader, or it would not stand in. That leader's own node judges how it serves.
+            // A follower that stands in always counts the group as served. It has a leader, and
+            // that leader's own node reports whether it serves.
             counts.served += if is_leader { served } else { 1 };
-            // A replica lacks a quorum only after its second request. Many are unregistered after their first, and
-            // would meanwhile make up for a group that is lost.
+            // Count a former member as awaited only from its second request, because only then does
+            // it lack a quorum. Many are unregistered after their first, and counting them would
+            // cancel out a group that is really lost.
             counts.awaiting += u32::from(former.requests > 1);
         }
         for node in &self.unlinked {
@@ -463,7 +482,7 @@ impl Row {
         }
     }
 
-    /// Keeps each number that the row has through a sweep of the `nodes`.
+    /// Marks each node number that the row uses, so that a sweep of the `nodes` keeps it.
     pub fn keep_nodes(&self, nodes: &mut Nodes) {
         let state = &self.state;
         for node in [state.node, state.last_leader, state.former_leader].into_iter().flatten() {

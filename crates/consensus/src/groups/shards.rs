@@ -14,22 +14,24 @@ use tachometer_catalogue::thresholds::Latencies;
 use tachometer_engine::Registry;
 use tachometer_support::sync::{Mutex, MutexGuard};
 
-/// Each shard has its own lock and its own collector. So a registration waits for only a part of a scan, and a
-/// long scan is not taken for a blocked callback.
+/// The number of shards. Each has its own lock and its own collector. So a registration waits for
+/// only a part of a scan, and a long scan is not taken for a blocked callback.
 pub(super) const SHARDS: usize = 16;
 
-/// The number of successive rows that go to one shard. Their probes are neighbours in memory, which shortens the
-/// time that a scan waits for the page tables.
+/// The number of successive rows that go to one shard. Their probes are neighbours in memory, which
+/// shortens the time that a scan waits for the page tables.
 const RUN_OF_ROWS: usize = 256;
 
-/// The number of rows by which each of the two steps of prefetching runs ahead of the next.
+/// How many rows ahead a scan prefetches. It prefetches a row's probe twice this far ahead, and
+/// then the row's links this far ahead.
 const PREFETCH_DISTANCE: usize = 3;
 
 pub(super) struct Shards {
     latency: Arc<Latency>,
     pub nodes: Mutex<Nodes>,
     shards: [Mutex<Shard>; SHARDS],
-    /// Locked after a shard. An entry changes only while its shard is locked.
+    /// Where each row is. Lock this after a shard, and change an entry only while its shard is
+    /// locked.
     index: Mutex<Index>,
 }
 
@@ -47,7 +49,8 @@ struct Index {
     insertions: usize,
 }
 
-/// Nodes of different releases must agree on this.
+/// Hashes a group's name for the ranking of examples. Do not change the function: nodes of
+/// different releases must choose the same examples.
 fn hash(name: &str) -> u64 {
     const GOLDEN_RATIO: u64 = 0x9e37_79b9_7f4a_7c15;
     let mut hash = 0_u64;
@@ -117,7 +120,7 @@ impl Shards {
         true
     }
 
-    /// Removes the row `name` if it `is_meant`.
+    /// Removes and returns the group `name`, if `is_meant` accepts it.
     pub fn remove(&self, name: &str, is_meant: impl Fn(&Arc<Group>) -> bool) -> Option<Arc<Group>> {
         let (mut shard, position) = self.locate(name)?;
         is_meant(&shard.rows[position].group).then(|| self.remove_at(&mut shard, position))
@@ -133,12 +136,13 @@ impl Shards {
         self.with_row(&group.name, |row| Arc::ptr_eq(&row.group, group).then_some(row.conditions))?
     }
 
-    /// Marks the row of `group`, and corrects the `totals` that have counted it.
+    /// Sets whether the row of `group` is promoted, and corrects the `totals` that have counted it.
     pub fn set_promoted(&self, group: &Arc<Group>, is_promoted: bool, totals: &mut ScanTotals) {
         self.with_row(&group.name, |row| {
             if Arc::ptr_eq(&row.group, group) {
                 let before = std::mem::take(totals.with_conditions(row.conditions));
-                // A row that is newer than the totals is not in them.
+                // Move one count to the new conditions. There may be none, if the row is newer than
+                // the totals.
                 let moved = before.min(1);
                 *totals.with_conditions(row.conditions) = before - moved;
                 row.conditions.set(Condition::Promoted, is_promoted);

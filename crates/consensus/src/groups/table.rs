@@ -12,7 +12,8 @@ use tachometer_engine::adapter::{Amendments, add_amending_collector, add_named_c
 use tachometer_engine::{Error, Registry, WeakRegistry};
 use tachometer_support::sync::Mutex;
 
-/// How often the nodes that have left all groups are forgotten. That reads each row.
+/// How often the nodes that have left all groups are forgotten. This is rare, because it reads
+/// every row.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
 
 pub(super) struct Table {
@@ -22,7 +23,7 @@ pub(super) struct Table {
     pub pinned: Mutex<BTreeSet<String>>,
     directory: Arc<Directory>,
     pub shards: Shards,
-    /// Locked before a shard.
+    /// Lock this before a shard.
     promotions: Mutex<Promotions>,
     swept_at: Mutex<Instant>,
 }
@@ -49,7 +50,8 @@ impl Table {
         Ok(table)
     }
 
-    /// Runs after the scans. Returns `true` if a group is promoted.
+    /// Updates the promotions and the gauges, after the shards have been scanned. Returns `true` if
+    /// a group is promoted, and so may amend the snapshot.
     fn conclude(&self) -> bool {
         let mut promotions = self.promotions.lock();
         let mut totals = self.shards.totals();

@@ -9,19 +9,20 @@ use std::sync::Arc;
 /// The numbers of groups that concern one node.
 #[derive(Clone, Copy, Default)]
 pub(super) struct NodeCounts {
-    /// Those in which it is this node, and those in which it is another member.
+    /// The groups in which that node is the local one, and those in which it is another member.
     pub own: u32,
     pub listed: u32,
-    /// Those that it leads and follows, if it is this node.
+    /// The groups that it leads and follows, if it is the local node.
     pub led: u32,
     pub followed: u32,
-    /// See `RaftGroupsMetrics`.
+    /// The values of the gauges of the same names in `RaftGroupsMetrics`.
     pub expected: u32,
     pub served: u32,
     pub awaiting: u32,
 }
 
-/// Lower is better: first the higher severity, then the lower hash of the name.
+/// The rank of a candidate example. Lower is better: a higher severity wins, and then the lower
+/// hash of the group's name.
 pub(super) type Rank = (Reverse<u32>, u64);
 
 type Examples = Vec<(Rank, Arc<Group>)>;
@@ -33,7 +34,8 @@ pub(super) struct ScanTotals {
     pub nodes: Vec<NodeCounts>,
     /// The number of groups in which this node votes, by their number of voters.
     pub by_voters: Vec<u32>,
-    /// The voters of the smallest such group, even if its replica has stopped.
+    /// The number of voters in the smallest group in which this node votes, even if its replica has
+    /// stopped.
     pub fewest_voters: Option<u32>,
     pub commit_indexes: f64,
     classes: Vec<(Class, Examples)>,
@@ -123,8 +125,8 @@ impl ScanTotals {
         }
     }
 
-    /// Returns all examples, the most urgent first. Each class has its first before any has its second, and
-    /// the spare ones come last.
+    /// Returns all examples, the most urgent first. Every class gets its first example before any
+    /// gets its second. The spare examples, which a class gets only if there is room, come last.
     pub fn examples(&mut self) -> Vec<(Class, Arc<Group>)> {
         self.classes.sort_by_key(|(class, _)| *class);
         let mut all = Vec::new();

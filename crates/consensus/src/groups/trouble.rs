@@ -1,9 +1,10 @@
-//! The conditions by which rows are counted, and the classes of trouble that each get their own examples.
+//! The conditions by which rows are counted, and the classes of trouble that each get their own
+//! examples.
 
 use super::nodes::NodeNumber;
 use tachometer_catalogue::raft::rows::{EXAMPLES, STATES, TROUBLES};
 
-/// The [`TROUBLES`], followed by the [`STATES`], and one without a name.
+/// The [`TROUBLES`], followed by the [`STATES`], and by `Unserved`, which has no exported name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Condition {
     NoQuorum,
@@ -28,7 +29,8 @@ pub(super) enum Condition {
     Stopped,
     Promoted,
 
-    /// The replica has [lacked service](Conditions::lacks_service) for longer than an election takes.
+    /// The replica has [lacked service](Conditions::lacks_service) for longer than an election
+    /// takes.
     Unserved,
 }
 
@@ -81,7 +83,8 @@ impl Conditions {
         self.has_any(Conditions::TROUBLED).then(|| self.0.trailing_zeros() as usize)
     }
 
-    /// Whether the series of such a replica page, unless another one is seen to serve its group.
+    /// Whether a replica with these conditions would page if it had series, unless another replica
+    /// is seen to serve its group.
     pub fn lacks_service(self) -> bool {
         // Without a trouble, a leader that is not seen to serve may just be idle.
         let is_failing_leader = self.has(Condition::Leading)
@@ -91,8 +94,9 @@ impl Conditions {
     }
 }
 
-/// Troubles that probably have one cause. Each class has its own examples, so that a fault of thousands of groups
-/// does not hide another of one.
+/// A kind of trouble together with its subject. The troubles of one class probably have one cause.
+/// Each class has its own examples, so that a fault of thousands of groups does not hide another
+/// fault of a single one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Class {
     pub trouble: Condition,
@@ -101,15 +105,18 @@ pub(super) struct Class {
 
 /// Whom a trouble is about.
 ///
-/// A node that is cut off divides its groups by whether it has led them, and their leaders divide them at least as
-/// finely. Each takes the groups of the lowest rank, so the node's examples are among those of the leaders.
+/// The subjects make nodes agree on their examples without talking. A node that is cut off sorts
+/// its groups into two classes, by whether it last led them. Their leaders sort the same groups
+/// into classes that are at least as fine. Every node takes the groups of the lowest rank in each
+/// class, so the leaders promote all groups that the cut-off node promotes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Subject {
-    /// The replica, which is the last leader that it knows of.
+    /// The replica itself, if it is the last leader that it knows of.
     Leader,
     Clients,
     Replica,
-    /// A follower, and the former leader if it has never answered this one.
+    /// A follower of this leader. If the follower has never answered it, the second field is the
+    /// former leader.
     Follower(NodeNumber, Option<NodeNumber>),
     /// A node that asks for votes, although it is no longer a member.
     FormerMember(NodeNumber),
@@ -117,17 +124,20 @@ pub(super) enum Subject {
     LedBy(NodeNumber),
 }
 
-/// There is room for spare examples while all examples are fewer than this.
+/// Spare examples are added only until there are this many examples in all.
 pub(super) const MAX_WITH_SPARE_EXAMPLES: usize = 32;
 
 impl Subject {
-    /// Returns the number of examples that a class always gets, and the number that it gets if there is room.
+    /// Returns the number of examples that a class always gets, and the number that it gets if
+    /// there is room.
     pub fn examples(self) -> (usize, usize) {
         match self {
-            // A leader does not know which of these replicas still exist, and so which are their node's examples.
+            // Take as many as there is room for. A leader does not know which former members still
+            // exist, and so which of them their own node has promoted.
             Subject::FormerMember(_) => (EXAMPLES, MAX_WITH_SPARE_EXAMPLES),
-            // Replicas that were removed can take all of the usual places. But those of a leader's node that has
-            // since died do not keep coming, so they cannot hide a group that was lost with that node.
+            // Take one spare example for each former leader's node. Removed replicas also lack a
+            // quorum, and can fill all usual places. But a node that has died removes no more of
+            // them, so in its class they cannot hide a group that was lost with it.
             Subject::LedBy(_) => (0, 1),
             _ => (EXAMPLES, EXAMPLES),
         }

@@ -31,7 +31,8 @@ pub trait Contents<C: RaftTypeConfig>: Send + Sync + 'static {
         u64::from(!entry.is_blank() && entry.get_membership().is_none())
     }
 
-    /// Returns the size of an entry in bytes. With the default, which returns 0, no bytes are exported.
+    /// Returns the size of an entry in bytes. With the default, which returns 0, no bytes are
+    /// exported.
     ///
     /// This is called for each appended entry, and for a blank entry when the probe is created.
     /// Entries that are already in the log when the node starts are assumed to have the mean size

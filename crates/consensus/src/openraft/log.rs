@@ -11,16 +11,17 @@ use std::future::poll_fn;
 use std::ops::RangeBounds;
 use std::pin::pin;
 
-/// For how long a log that has flushed inside `append` is taken to go on doing so.
+/// After a log has flushed inside `append`, it is assumed to keep doing so for this long.
 const RECHECK_NS: u64 = 100 * MS;
 
 /// A log wrapper that records appends, votes and purges. Created by
 /// [`Probe::log`](super::Probe::log).
 ///
 /// An append is timed until its entries are durable, even if the log flushes in the background.
-/// openraft's callback cannot be observed, so the wrapper gives the log a callback of its own, and its
-/// `append` waits for that, as openraft would next. That callback is allocated. A log that has just
-/// completed an append without any wait therefore gets openraft's own for the next 100 ms.
+/// openraft's callback cannot be observed, so the wrapper gives the log a callback of its own, and
+/// waits for it inside `append`. openraft would wait for the flush next anyway. That callback costs
+/// an allocation, so a log that has just completed an append without any wait gets openraft's own
+/// callback for the next 100 ms.
 pub struct ProbedLog<C: RaftTypeConfig, L, K> {
     pub(super) log: L,
     pub(super) hooks: LogHooks<C::NodeId, K>,
@@ -29,8 +30,9 @@ pub struct ProbedLog<C: RaftTypeConfig, L, K> {
 }
 
 impl<C: RaftTypeConfig, L, K> ProbedLog<C, L, K> {
-    /// Disables the wrapper's timing of appends, and its waits for their flushes. The log should then time
-    /// them with an [`AppendTimer`](super::AppendTimer), whose first use has the same effect.
+    /// Disables the wrapper's timing of appends, and its waits for their flushes. The log should
+    /// then time them with an [`AppendTimer`](super::AppendTimer), whose first use has the same
+    /// effect.
     pub fn times_itself(self) -> Self {
         self.hooks.leave_timing_to_the_log();
         self

@@ -27,9 +27,9 @@ type WriteError<C> = ClientWriteError<<C as RaftTypeConfig>::NodeId, <C as RaftT
 ///
 /// # Calls that bypass the wrapper
 ///
-/// Those other methods bypass the wrapper, and so does a function that takes a `&Raft`. Such a
-/// write is counted only if it succeeds, and is timed from its append until its apply. Such a read
-/// is not counted, so report it with [`Probe::reads`](super::Probe::reads).
+/// The methods that come through `Deref` bypass the wrapper, and so does a function that takes a
+/// `&Raft`. Such a write is counted only if it succeeds, and is timed from its append until its
+/// apply. Such a read is not counted, so report it with [`Probe::reads`](super::Probe::reads).
 ///
 /// openraft does not tell whether a cancelled write was applied. If some writes bypass the wrapper
 /// and others are cancelled, the successes after an election or a pause can be off by as many as
@@ -99,9 +99,9 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbedRaft<C, K> {
         result
     }
 
-    /// Does what [`Raft::ensure_linearizable`] does, counts the read by outcome, and times its waits for
-    /// the quorum and for the apply. If the future is dropped before it completes, the read counts as an
-    /// error.
+    /// Does what [`Raft::ensure_linearizable`] does, counts the read by outcome, and times its
+    /// waits for the quorum and for the apply. If the future is dropped before it completes, the
+    /// read counts as an error.
     ///
     /// # Errors
     /// Returns the error of that method.

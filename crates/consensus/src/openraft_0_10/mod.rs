@@ -45,12 +45,11 @@
 //!
 //! # Cost
 //!
-//! Every append, apply and RPC is recorded, unless the probe has [sampled timing](Probe::sampled_timing).
-//! The hooks that a write passes take no lock, and allocate
-//! only for a backlog of over 64 batches. Those for elections, membership changes, snapshots,
-//! truncations and purges lock and allocate. An
-//! append-entries stream allocates when it is opened. A probe
-//! that is [`off`](Probe::off) costs one branch per hook.
+//! Every append, apply and RPC is recorded, unless the probe has [sampled
+//! timing](Probe::sampled_timing). The hooks that a write passes take no lock, and allocate only
+//! for a backlog of over 64 batches. Those for elections, membership changes, snapshots,
+//! truncations and purges lock and allocate. An append-entries stream allocates when it is opened.
+//! A probe that is [`off`](Probe::off) costs one branch per hook.
 //!
 //! # Types and limits
 //!

@@ -33,7 +33,8 @@ pub struct ProbedNetwork<C: RaftTypeConfig, N, K> {
 debug_wrapper! { ProbedNetwork, network }
 
 impl<C: RaftTypeConfig, N, K> ProbedNetwork<C, N, K> {
-    /// Shows that the core waits for the application's network, until the result is dropped.
+    /// Marks the core as waiting in a call of the application's network, until the result is
+    /// dropped.
     fn start_connecting(&self) -> Option<Connecting> {
         let timeline = self.shared.as_ref()?.replica.timeline.clone();
         timeline.calls.begin();

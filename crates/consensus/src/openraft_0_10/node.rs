@@ -29,9 +29,9 @@ use tachometer_catalogue::raft::SnapshotTrigger;
 ///
 /// # Calls that bypass the wrapper
 ///
-/// Those other methods bypass the wrapper, and so does a function that takes a `&Raft`. Such a
-/// write is counted only if it succeeds, and is timed from its append until its apply. Such a read
-/// is not counted, so report it with [`Probe::reads`](super::Probe::reads).
+/// The methods that come through `Deref` bypass the wrapper, and so does a function that takes a
+/// `&Raft`. Such a write is counted only if it succeeds, and is timed from its append until its
+/// apply. Such a read is not counted, so report it with [`Probe::reads`](super::Probe::reads).
 ///
 /// openraft does not tell whether a cancelled write was applied. If some writes bypass the wrapper
 /// and others are cancelled, the successes after an election or a pause can be off by as many as
@@ -115,9 +115,9 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C>, K: Contents<C>> ProbedRaft<C, M,
         result
     }
 
-    /// Does what [`Raft::ensure_linearizable`] does, counts the read by outcome, and times its waits for
-    /// the quorum and for the apply. If the future is dropped before it completes, the read counts as an
-    /// error.
+    /// Does what [`Raft::ensure_linearizable`] does, counts the read by outcome, and times its
+    /// waits for the quorum and for the apply. If the future is dropped before it completes, the
+    /// read counts as an error.
     ///
     /// # Errors
     /// Returns the error of that method.
@@ -131,7 +131,7 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C>, K: Contents<C>> ProbedRaft<C, M,
         read.confirmed();
         let ready = linearizer.await_ready(&self.raft).await?;
         read.succeeded();
-        // The pre-release returns a reference.
+        // Clone, because the pre-release of openraft returns a reference here.
         Ok(ready.read_log_id().clone())
     }
 

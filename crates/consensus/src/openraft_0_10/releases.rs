@@ -45,7 +45,8 @@ macro_rules! select {
 select!(single, AppendEntriesResponse);
 select!(streamed, StreamAppendResult);
 
-/// Returns whether a timer wakes the core even if it has nothing to do, as only in the pre-release.
+/// Returns whether a timer wakes openraft's core even if it has nothing to do. Only the pre-release
+/// does that, and it is recognized by its two distinct response types.
 pub(super) fn core_ticks<C: RaftTypeConfig>() -> bool {
     TypeId::of::<Response<C>>() != TypeId::of::<StreamResponse<C>>()
 }

@@ -6,9 +6,10 @@
 //! The transport may read requests and responses on different tasks, which share a ring of the
 //! pending requests. While the ring is full, further requests are counted but not timed.
 //!
-//! The halves share only a [`Ring`] and [`Published`] words, each with one writer. A request is written
-//! before `sent` covers it, so a reader that gets `sent` first finds its record, if it has one. A record is
-//! not reused before `next_record` has passed it. The counts are private to the half with the responses.
+//! The two halves of a stream, `Requests` and `Responses`, share only a [`Ring`] and [`Published`]
+//! words, each with one writer. A request's record is written before `sent` counts it, so a reader
+//! that loads `sent` first finds the record, if the request has one. A record is not reused before
+//! `next_record` has passed it. The counts of responses are private to `Responses`.
 
 use crate::openraft_common::{Connection, Request};
 use crate::time::{RunningTime, now};
@@ -40,11 +41,14 @@ struct Shared<Id, K> {
     connection: Arc<Connection<Id, K>>,
     /// The number of requests so far. It is set after `newest`, and read before it.
     sent: Published,
-    /// The index after the last entry of the newest request, and the running time when that was sent.
+    /// The index after the last entry of the newest request, and the running time when that was
+    /// sent.
     newest: [Published; 2],
-    /// The oldest record whose request is not complete. A stale value only makes the ring seem fuller.
+    /// The number of the oldest record whose request is not complete. A stale value only makes the
+    /// ring seem fuller.
     next_record: Published,
-    /// 1 once openraft has dropped the responses. A task of the transport may read requests for longer.
+    /// 1 once openraft has dropped the responses. A task of the transport may go on reading
+    /// requests after that.
     is_closed: Published,
     /// The number of each timed request, followed by the same words as in `newest`.
     records: Ring<3>,
@@ -106,8 +110,9 @@ impl<Id, K> Responses<Id, K> {
         self.opening = None;
     }
 
-    /// Returns the request `number` if it was sent, and the index after its last entry. A request
-    /// without a record has the values of the next one that is known, and is not timed.
+    /// Returns the request `number` if it was sent, and the index after its last entry. If the ring
+    /// had no room for the request, it is untimed, and borrows the values of the next known
+    /// request.
     #[inline]
     fn pending(&self, number: u64) -> Option<(Request, u64)> {
         let Shared { sent, newest, next_record, records, .. } = &*self.shared;
@@ -133,7 +138,8 @@ impl<Id, K> Responses<Id, K> {
     pub fn on_acknowledged(&mut self, index: Option<u64>) {
         let (acknowledged_end, now) = (end_of(index), now());
         self.connection().link.on_acknowledged(index.unwrap_or(0), || now);
-        // A request that is sent from now on cannot be part of this response.
+        // Read the count first. A request that is sent from now on cannot be covered by this
+        // response.
         let sent = self.shared.sent.get();
         while let Some((request, end)) = self.pending(self.complete) {
             let is_timed = request.is_timed;
@@ -141,11 +147,13 @@ impl<Id, K> Responses<Id, K> {
                 self.counted += 1;
                 self.connection().finish(request, Ok(()), now);
             }
-            // A request without a record ends at `end` or before.
+            // An untimed request is completed by any response. Its `end` is borrowed from a later
+            // request, and so is only an upper bound.
             if end <= acknowledged_end || !is_timed {
                 self.complete_oldest(is_timed);
             }
-            // A later request that ends at the same index, such as a heartbeat, gets its own response.
+            // Stop at a request that ends exactly here. A later one that ends at the same index,
+            // such as a heartbeat, gets its own response.
             let is_last = self.complete == sent || (end == acknowledged_end && is_timed);
             if end > acknowledged_end || is_last {
                 break;

@@ -117,7 +117,7 @@ pub(super) fn start_gauge_updates<C: RaftTypeConfig, M: RaftStateMachine<C>, K: 
     let identity = std::ptr::from_ref(&*metrics.borrow_watched()).addr();
     let log_progress = raft.watch_log_progress();
     let read = move || {
-        // Under a new leader, no entry is reported at first.
+        // Right after a change of leader, openraft reports no flushed entry.
         let flushed = log_progress.get().and_then(|point| index_of::<C>(&point.last_log_id));
         let flushed = flushed.unwrap_or(0);
         // Poll `changed` twice, because a receiver reports a closed channel only after it has seen
@@ -139,11 +139,13 @@ pub(super) fn start_gauge_updates<C: RaftTypeConfig, M: RaftStateMachine<C>, K: 
     update_gauges_from::<C, K>(state, raft.config(), identity, read, has_sent);
     if !core_ticks::<C>() {
         if !state.incarnations.lock().has_wrapped_log() {
-            // There is no ticker, so a sleeping core cannot be told from a stuck one.
+            // Without a wrapped log there is no ticker, so a sleeping core cannot be told from a
+            // stuck one. Stop measuring its silence.
             return state.core_monitor.stop();
         }
         state.core_monitor.allow_sleep();
-        // A node that hears from nobody may never call its log, which would start the ticker.
+        // Start the ticker through a request to the core. Normally the log starts it, but a node
+        // that hears from nobody may never call its log.
         let state = state.clone();
         let _ = raft
             .external_request(move |_| {

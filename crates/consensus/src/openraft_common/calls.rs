@@ -18,7 +18,8 @@ use tachometer_catalogue::raft::{Direction, Outcome, Rpc, RpcError};
 pub(crate) struct Connection<Id, K> {
     pub state: Arc<ProbeState<Id, K>>,
     member: Arc<Member>,
-    // These are copied, to spare a request the cache misses on the way to them.
+    // Copies of pointers that `member` and `state` also hold, which spare each request some cache
+    // misses.
     pub link: Arc<Link>,
     timeline: Arc<Timeline>,
 }
@@ -29,7 +30,8 @@ pub(crate) struct Request {
     pub timeout: Duration,
     /// The node's running time at the start.
     pub started: RunningTime,
-    /// If this is `false`, the request started at `started` or earlier.
+    /// Whether `started` is exact. If not, it is only the latest possible start, and no duration is
+    /// recorded.
     pub is_timed: bool,
 }
 

@@ -14,7 +14,8 @@ use tachometer_engine::{Group, Stamp};
 pub struct Plain;
 
 thread_local! {
-    /// The last implementation of `Contents` whose `bytes` was the default one.
+    /// The last implementation of `Contents` on which this thread called the default `bytes`.
+    /// [`knows_sizes`] detects the default with it.
     static LAST_UNSIZED: Cell<Option<TypeId>> = const { Cell::new(None) };
 }
 
@@ -25,8 +26,8 @@ pub(crate) fn unknown_size<K: ?Sized + 'static>() -> u64 {
     0
 }
 
-/// Returns `true` if `K` has its own `Contents::bytes`, which `bytes` must call. The result of that
-/// method cannot tell, because an entry can really be empty.
+/// Returns `true` if `K` overrides `Contents::bytes`. The closure `bytes` must call that method.
+/// Its result cannot tell, because an entry can really have the size 0.
 pub(crate) fn knows_sizes<K: 'static>(bytes: impl FnOnce() -> u64) -> bool {
     LAST_UNSIZED.set(None);
     bytes();
@@ -36,7 +37,7 @@ pub(crate) fn knows_sizes<K: 'static>(bytes: impl FnOnce() -> u64) -> bool {
 /// Records the commit latency of the commands in one committed entry. The observations form one
 /// [`Group`], so they appear in the same metrics snapshot, unless the probe has sampled timing.
 pub struct Commit<'a> {
-    /// `None` while most observations are skipped.
+    /// The group of the observations, or `None` while sampled timing skips most of them.
     group: Option<Group>,
     sampling: &'a Sampling,
     now: Stamp,

@@ -1,13 +1,13 @@
 //! Measures the time since an openraft node's core task last ran.
 //!
-//! The core sends its metrics after each round of its loop. In a long round, its appends show that it
-//! runs. Subscribing to the channel would cost a wake-up for each entry, so the collector and the
-//! [ticker](super::ticker) only poll the channel and the log for a change.
+//! The core sends its metrics after each round of its loop. During a long round, its appends show
+//! that it runs. Subscribing to the channel would cost a wake-up for each entry, so the collector
+//! and the [ticker](super::ticker) only poll the channel and the log for a change.
 //!
-//! Up to openraft 0.10.0-alpha.37, a timer causes a round even on a node that hears from nobody. The core
-//! of 0.10.2 sleeps instead, and waking it would take a `Raft`, which keeps the node alive. It therefore
-//! also counts as running whenever its executor runs the ticker while it waits for no call of the
-//! application.
+//! Up to openraft 0.10.0-alpha.37, a timer causes a round even on a node that hears from nobody.
+//! The core of 0.10.2 sleeps instead. The probe cannot wake it without holding a `Raft`, which
+//! would keep the node alive. So that core also counts as running whenever the ticker runs on its
+//! executor, unless the core is waiting in a call of the application.
 
 use super::updater::SendUpdater;
 use crate::time::{Instant, MS, now};
@@ -15,7 +15,8 @@ use crate::timeline::Timeline;
 use std::sync::Arc;
 use tachometer_support::sync::Mutex;
 
-/// Two polls that are further apart do not show whether the core has run recently.
+/// If two polls are further apart than this, a change between them does not show that the core has
+/// run recently.
 const MAX_GAP_NS: u64 = 2_000 * MS;
 
 pub(crate) struct CoreMonitor {
@@ -25,13 +26,14 @@ pub(crate) struct CoreMonitor {
 }
 
 struct Watch {
-    /// Returns whether the core has run since the last call. `None` if only the node's thread can tell.
+    /// A function that returns whether the core has run since its last call. It is `None` if only
+    /// the node's own thread can tell.
     has_run: Option<SendUpdater>,
     polled_at: Instant,
     /// When the core last ran. Unless `is_known`, it may have been much earlier.
     ran_at: Instant,
     is_known: bool,
-    /// Whether the core has no round unless it has work.
+    /// Whether the core sleeps while it has no work, as in openraft 0.10.2.
     may_sleep: bool,
 }
 
@@ -65,7 +67,8 @@ impl CoreMonitor {
         }
     }
 
-    /// Called on the node's executor when nothing is known to hold up the core.
+    /// Counts a core that may sleep as running now. The ticker calls this when nothing is known to
+    /// hold up the core.
     pub fn on_unblocked(&self) {
         if let Some(watch) = self.watch.lock().as_mut().filter(|watch| watch.may_sleep) {
             let now = now();

@@ -1,4 +1,5 @@
-//! Tells the writes that bypass the wrapper of `Raft` from those that pass through it.
+//! Tells *direct* writes, which bypass the wrapper of `Raft`, from *wrapped* ones, which pass
+//! through it.
 
 use crate::primitives::sync::AtomicU64;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -6,25 +7,30 @@ use std::sync::atomic::{AtomicBool, Ordering};
 /// One in the upper half of `DirectWrites::wrapped_commands`.
 const WAITING: u64 = 1 << 32;
 
-/// Finds the direct writes of a node.
+/// Counts the direct writes of a node: the commands that it applies beyond a *tally* of those that
+/// the wrapper has proposed.
 ///
 /// # Correctness
 ///
 /// Each change of `wrapped_commands` is one read-modify-write.
 ///
-/// - **A wrapped command is not also counted as direct.** It is in the tally before it is proposed, and a
-///   follower drops only those for which nobody waits. This assumes that a follower refuses its queued commands
-///   before it wins an election. A candidate may win first, so it drops none.
-/// - **It leaves the tally once:** with its batch, with its answer, or else when the node follows. A response
-///   that overtakes the end of its batch finds `own_batch_end` at `u64::MAX` or at that end, and takes nothing.
+/// - **A wrapped command is not also counted as direct.** It enters the tally before it is
+///   proposed, and a follower drops from the tally only the commands for which nobody waits. This
+///   assumes that a follower refuses its queued commands before it wins an election. A candidate
+///   may win first, so it drops none.
+/// - **A wrapped command leaves the tally once:** when its batch is applied, when it is answered,
+///   or else when the node becomes a follower. If its answer overtakes the end of its batch, it
+///   finds `own_batch_end` at `u64::MAX` or at that end, and takes nothing from the tally.
 ///
-/// The tally does not say whose commands it holds. A direct command that is applied while a wrapped one
-/// waits is counted only when that one is applied or answered. If that one is cancelled, nothing shows which
-/// of the two was applied, and it is taken to be the cancelled one.
+/// The tally is only a number, and does not identify commands. If a direct command is applied while
+/// a wrapped one waits, it is therefore counted only when the wrapped one is applied or answered.
+/// If the wrapped one is cancelled, nothing shows which of the two was applied, and the cancelled
+/// one is assumed.
 #[derive(Debug, Default)]
 pub(crate) struct DirectWrites {
-    /// The lower half is the tally: the commands that the wrapper has proposed, and that this node may still
-    /// apply as its own. The upper half has those whose callers still wait. Relaxed: it publishes nothing.
+    /// The lower 32 bits are the tally: the commands that the wrapper has proposed, and that this
+    /// node may still apply as its own. The upper 32 bits count the commands whose callers still
+    /// wait. Relaxed: it publishes nothing.
     wrapped_commands: AtomicU64,
     /// The end of the last batch in which this node applied its clients' commands, or
     /// `u64::MAX` during such a batch. Relaxed: a response reaches the wrapper through a channel.
@@ -58,7 +64,8 @@ impl DirectWrites {
     }
 
     /// Called when a batch is applied, with its `commands` that this node has appended for clients.
-    /// Returns how many of them are direct, and passes that to `count` unless the application counts them.
+    /// Returns how many of them are direct, and passes that to `count` unless the application
+    /// counts them.
     #[inline]
     pub fn on_applied(&self, last_index: u64, commands: u64, count: impl FnOnce(u64)) -> u64 {
         if commands == 0 {
@@ -68,7 +75,8 @@ impl DirectWrites {
         self.take(commands, count)
     }
 
-    /// Takes `commands` from the tally. Those that it lacks are direct.
+    /// Takes `commands` from the tally. Any that the tally lacks are direct: returns their number,
+    /// and passes it to `count` unless the application counts them.
     #[inline]
     fn take(&self, commands: u64, count: impl FnOnce(u64)) -> u64 {
         let direct =
@@ -88,7 +96,8 @@ impl DirectWrites {
             .unwrap_or_else(|word| word)
     }
 
-    /// Drops the cancelled commands from the tally, which the node is not going to apply as its own.
+    /// Drops the cancelled commands from the tally. Call it only once the node can no longer apply
+    /// them as its own.
     #[inline]
     pub fn forget_cancelled(&self) {
         self.subtract(|word| (word % WAITING).saturating_sub(word / WAITING));
@@ -106,11 +115,12 @@ impl DirectWrites {
         self.wrapped_commands.fetch_sub(commands.wrapping_mul(WAITING), Ordering::Relaxed);
     }
 
-    /// Called when openraft answers the wrapper, with the write's `index` unless it was refused. Passes the
-    /// direct commands that were taken for this write's to `count`.
+    /// Called when openraft answers the wrapper, with the write's `index` unless it was refused. If
+    /// direct commands were mistaken for this write's, passes their number to `count`.
     #[inline]
     pub fn on_answered(&self, index: Option<u64>, commands: u64, count: impl FnOnce(u64)) {
-        // The hooks do not count forgotten entries, or what is applied during a pause.
+        // Take the write from the tally unless an applied batch already has. No batch does if the
+        // write was refused, if its entry was forgotten, or if it was applied during a pause.
         if index.is_none_or(|index| index > self.own_batch_end.load(Ordering::Relaxed)) {
             self.take(commands, count);
         }

@@ -1,14 +1,16 @@
 //! Notices the end of a node when openraft drops the probe's wrappers.
 //!
-//! The next snapshot would be too late, because the wrappers may be all that keeps the probe alive. Nor
-//! does the metrics channel show a panic: it just closes, as it does when the runtime shuts down.
+//! Waiting for the next snapshot would be too late, because the wrappers may be all that keeps the
+//! probe alive. The metrics channel does not show a panic either: it just closes, as it does when
+//! the runtime shuts down.
 
 use super::NodeId;
 use super::state::ProbeState;
 use crate::series::summary::Failure;
 use std::sync::Arc;
 
-/// A part of each wrapper that a task of the node owns.
+/// A field of each wrapper, which reports the node's end or panic when one of the node's tasks
+/// drops the wrapper.
 pub(crate) struct EndGuard<Id: NodeId, K> {
     /// `None` if the probe is off.
     state: Option<Arc<ProbeState<Id, K>>>,
@@ -40,7 +42,8 @@ impl<Id: NodeId, K> EndGuard<Id, K> {
 impl<Id: NodeId, K> Drop for EndGuard<Id, K> {
     fn drop(&mut self) {
         let Some(state) = &self.state else { return };
-        // A node may start before its predecessor is dropped, and a wrapper may never be used.
+        // Only a wrapper of the newest node reports an end. A node may start before its predecessor
+        // is dropped, and a wrapper may never be used.
         let is_newest = || {
             let incarnations = state.incarnations.lock();
             self.node == incarnations.started.max(1) && !incarnations.is_unregistered
@@ -53,7 +56,8 @@ impl<Id: NodeId, K> Drop for EndGuard<Id, K> {
             state.on_stopped();
             state.replica.set_failure(Some(Failure::Other));
         } else if self.ends_node {
-            // The core has sent its fatal error, if any, before it drops its log.
+            // Read the node's metrics once more, to get its fatal error. The core sends that before
+            // it drops its log.
             state.gauge_updates.update();
             state.gauge_updates.stop_if(is_newest, || state.publish_stopped());
         }

@@ -12,7 +12,7 @@ use tachometer_engine::adapter::probe::Loan;
 use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_engine::{Operation, Operations};
 
-/// The value of `Flushes::marked_append` if the append has no mark.
+/// The value of `Flushes::marked_append` if the timeline has no mark for the append.
 const UNMARKED: u64 = u64::MAX;
 
 /// The state that a log's wrapper shares with its [`AppendTimer`]s.
@@ -23,11 +23,13 @@ const UNMARKED: u64 = u64::MAX;
 pub(crate) struct Flushes {
     /// The number of the latest append in the timeline.
     marked_append: AtomicU64,
-    /// Whether the log times its own appends. It says so, or shows it by starting a timer.
+    /// Whether the log times its own appends. This is set by `times_itself`, or when the log first
+    /// starts a timer.
     is_timed_by_log: AtomicBool,
     /// Whether the node does nothing else until an append is durable, as openraft 0.9 does.
     pub blocks_node: bool,
-    /// The flushes that were dropped since the last one began. Any thread adds to this.
+    /// The number of `Appending`s that were dropped unfinished since the last one began. Any thread
+    /// adds to this.
     dropped: Tally,
     timeline: Arc<Timeline>,
     in_progress: Operations,
@@ -65,12 +67,14 @@ impl Flushes {
         self.marked_append.store(number.map_or(UNMARKED, |number| number.0), Relaxed);
     }
 
-    /// Called when a node starts. The flushes that ended with its predecessor were no mistake.
+    /// Called when a node starts. The flushes that were dropped when its predecessor stopped are
+    /// not the log's mistake, and must not be reported.
     pub fn forget_dropped(&self) {
         self.dropped.take();
     }
 
-    /// The time until the drop is not recorded, because it would make a disk look fast that was never timed.
+    /// Counts the dropped flushes as missing timings, and warns once. The time until the drop is
+    /// not recorded as a duration, because it would make a disk look fast that was never timed.
     #[cold]
     fn report_dropped(&self) {
         self.timeline.recorder.dropped_timings.add(self.dropped.take());
@@ -100,8 +104,8 @@ impl AppendTimer {
         AppendTimer { flushes }
     }
 
-    /// Marks the start of an append, which then counts as in progress. Call this in each `append` of the
-    /// log. From the first call on, the log's wrapper does not time appends.
+    /// Marks the start of an append, which then counts as in progress. Call this in each `append`
+    /// of the log. From the first call on, the log's wrapper does not time appends.
     #[inline]
     pub fn start(&mut self) -> Appending {
         let Some(flushes) = &self.flushes else { return Appending(None) };
@@ -130,8 +134,9 @@ impl AppendTimer {
     }
 }
 
-/// An append in progress. Dropping it, as after an I/O error, ends the append without a duration. If the
-/// log goes on, that counts in `raft_dropped_timings_total`, and the first time logs a warning.
+/// An append in progress. Dropping it, as after an I/O error, ends the append without a duration.
+/// If the log goes on, that counts in `raft_dropped_timings_total`, and the first time logs a
+/// warning.
 #[derive(Debug)]
 #[must_use = "an append is recorded only when this is finished"]
 pub struct Appending(Option<Flush>);
@@ -140,7 +145,8 @@ pub struct Appending(Option<Flush>);
 struct Flush {
     flushes: Arc<Flushes>,
     started: Instant,
-    /// Tracks the flush, unless it has the timeline's slot, which is cheaper.
+    /// Tracks the flush as an operation in progress. This is `None` if the flush got the timeline's
+    /// one slot, which is cheaper.
     overlapping: Option<Operation<'static>>,
     number: Option<AppendNumber>,
     /// Keeps the log's busy clock running while the node waits for this flush.

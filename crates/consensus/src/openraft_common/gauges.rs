@@ -54,7 +54,8 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
                 state.publish_stopped();
                 return false;
             };
-            // Each update sets this, because the node of an earlier probe in this scope may end later.
+            // Set `raft_running` in every update. The node of an earlier probe in this scope may
+            // stop later, and clear it.
             state.replica.publish_running();
             // During a pre-vote, openraft still reports the node as a follower with a leader.
             // Export the node as a candidate without a leader.
@@ -104,9 +105,10 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
             committed: status.committed.unwrap_or(0).max(status.last_applied),
             counted: counted_index.clone(),
         });
-        // The core reports its status only between two rounds of its loop, and a round lasts for as long
-        // as proposals queue for the log. Only the hooks see the entries of that round. A core that waits
-        // for its log also answers no client during the round, however much it commits.
+        // Entries wait if the status or the log's hooks show any beyond `done`. The hooks are
+        // needed because the core reports its status only between rounds of its loop, and a round
+        // lasts for as long as proposals queue for the log. If flushes block the core, it answers
+        // no client during a round, however much it commits, so only applied entries count as done.
         let done = if self.flushes.blocks_node { status.last_applied } else { committed };
         let has_more = replica.append_history.lock().appends_from(done + 1).next().is_some();
         status.waiting_at = (has_more || done < status.last_index.max(committed)).then_some(done);
@@ -119,17 +121,20 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         let unflushed_since = flushed.and_then(|index| history.unflushed_since(index));
         drop(history);
         let unflushed_age = Duration::from_nanos(unflushed_since.map_or(0, Stamp::elapsed_ns));
-        // The node reports no flush while it is in its log, so only the log's own timer can tell.
+        // While the node is in a call of its log, it reports no flush. Use the log's own timer
+        // then.
         let is_in_log = flushed.is_some() && replica.timeline.log_writes.read().0 > 0;
         let unflushed_age = if is_in_log { self.flushes.oldest_age() } else { unflushed_age };
         replica.series().condition.unflushed_age.set(unflushed_age.as_secs_f64());
-        // Any operation can be the one that blocks the executor.
+        // Treat the loop as blocked during any operation, because any of them can block the
+        // executor.
         replica.publish(replica.operations.is_any_in_progress());
     }
 }
 
-/// Returns the silence after which a leader considers a peer down. That of an idle peer rests at [`GRACE`], and
-/// grows again with the next heartbeat, for whose response openraft allows one interval.
+/// Returns the silence after which a leader considers a peer down. It must exceed what a healthy
+/// idle peer reaches: that peer's silence stays at [`GRACE`], and then grows while the next
+/// heartbeat is answered, for which openraft allows one interval.
 fn peer_timeout(heartbeat: Duration) -> Duration {
     heartbeat.saturating_mul(PEER_TIMEOUT_HEARTBEATS).max(GRACE.saturating_add(heartbeat))
 }

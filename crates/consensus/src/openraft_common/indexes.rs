@@ -1,9 +1,10 @@
 //! Exports the last index and the commit index of an openraft node, and counts its commits.
 //!
-//! The node reports its indexes together, but only between two rounds of its loop. The hooks of its log
-//! see these two earlier, and publish them before they record anything that depends on them. Both are
-//! upper bounds of the other indexes and of the counts, so exporting the newest values keeps those in
-//! order. They are read again after the cut, and [amend](Amendments) the snapshot.
+//! The node reports its indexes together, but only between two rounds of its loop. The hooks of its
+//! log see the last index and the commit index earlier, and publish them before they record
+//! anything that depends on them. The two are upper bounds of the other indexes and of the counts,
+//! so a snapshot is in order if it has their newest values. They are therefore read again after the
+//! cut, and [amend](Amendments) the snapshot.
 
 use crate::replica::registration::Registration;
 use crate::timeline::Timeline;
@@ -29,7 +30,8 @@ pub(crate) struct Indexes {
 
 #[derive(Default)]
 struct State {
-    /// The index up to which this probe has counted commits. A node that restarts reports them again.
+    /// The index up to which this probe has counted commits. It keeps them from being counted twice
+    /// when a restarted node reports them again.
     counted: u64,
     /// The highest commit index before the last start of a node.
     earlier_committed: u64,
@@ -61,7 +63,8 @@ impl Indexes {
         self.timeline.commit_index.set(index);
     }
 
-    /// Unlike the commit index, this does not fall when the node restarts.
+    /// Returns the highest commit index so far. Unlike the commit index, this does not fall when
+    /// the node restarts.
     pub fn highest_committed(&self) -> u64 {
         self.state.lock().earlier_committed.max(self.timeline.commit_index.get())
     }
@@ -73,7 +76,8 @@ impl Indexes {
 
     /// Returns the index that all probes of the node `identity` share.
     pub fn counted_index(&self, identity: usize) -> CountedIndex {
-        // The address of a stopped node can be that of the next.
+        // Drop the reference to the former node's index first. An identity is an address, which the
+        // next node may reuse.
         self.freeze();
         let counted = self.state.lock().counted;
         let mut nodes = self.nodes.0.lock();
@@ -113,7 +117,8 @@ impl Indexes {
     fn export(&self, reported: &Reported, counted: &mut u64) -> u64 {
         let committed = self.timeline.commit_index.get().max(reported.committed);
         let series = self.timeline.series();
-        // A snapshot, or an append during a pause, extends the log unseen.
+        // Take the highest of the three, because a snapshot, or an append during a pause, extends
+        // the log without the hooks seeing it.
         series
             .raft
             .last_log_index

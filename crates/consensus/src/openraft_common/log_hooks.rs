@@ -19,7 +19,7 @@ pub(crate) struct LogHooks<Id: NodeId, K> {
     /// Whether `on_state_read` has been called.
     is_state_read: bool,
     writer: LogWriter,
-    /// The flag of the node's [ticker](super::ticker).
+    /// Tells the node's [ticker](super::ticker) that the node has appended as the leader.
     is_busy: Arc<AtomicBool>,
     has_ticker: bool,
     end: EndGuard<Id, K>,
@@ -70,7 +70,8 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
         self.prepare_to_lead();
     }
 
-    /// A leader will also commit the entries that it has inherited.
+    /// If the node leads, prepares its timeline, and marks the uncommitted entries that it has
+    /// inherited. It will commit those too.
     fn prepare_to_lead(&mut self) {
         let Some(shared) = self.shared.as_ref().filter(|shared| shared.votes.is_leader()) else {
             return;
@@ -160,7 +161,7 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
             shared.own_entries.on_unseen_append();
             return None;
         }
-        // Only a leader sends entries, so a node that appends has one.
+        // End any pre-vote. Only a leader sends entries, so a node that appends has a leader.
         shared.votes.end_pre_vote();
         let (timeline, is_leader) = (&shared.replica.timeline, shared.votes.is_leader());
         if !self.has_ticker {
@@ -213,7 +214,8 @@ impl<'a, Id, K> LogCall<'a, Id, K> {
     #[inline]
     fn start(shared: &'a ProbeState<Id, K>, now: Instant) -> Self {
         shared.replica.timeline.log_writes.set(1, Some(now));
-        // The writes of a deposed leader can still be waiting.
+        // Run the log's clock on any node that has ever led, because the writes of a deposed leader
+        // can still be waiting.
         if shared.replica.timeline.has_led() {
             shared.replica.timeline.log.start(now);
         }

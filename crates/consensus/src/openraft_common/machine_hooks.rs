@@ -89,8 +89,8 @@ impl<Id: NodeId, K> MachineHooks<Id, K> {
         is_ok: bool,
     ) {
         let (Some(shared), Some(install)) = (&self.shared, install) else { return };
-        // A node that starts restores its state machine from its own snapshot. One from the leader
-        // is always newer.
+        // Do not count the node's own snapshot as received. A starting node restores its state
+        // machine from that, whereas a snapshot from the leader is always newer.
         if Some(last_index) <= self.own_snapshot {
             return shared.set_initial_membership(roles);
         }
@@ -178,8 +178,8 @@ impl<Id: NodeId, K> Apply<'_, Id, K> {
             let direct = shared.direct_writes.on_applied(last_index, own_commands, |direct| {
                 count_direct(timeline, &shared.direct_writes, direct)
             });
-            // The timeline must see each apply, so that comes first. An application that reports its writes
-            // times them itself.
+            // The order of these conditions matters: `on_applied` must see every apply, even
+            // without direct writes. An application that reports its writes times them itself.
             if timeline.has_led()
                 && let Some(parts) = timeline.on_applied(self.indexes.clone(), now)
                 && direct > 0
@@ -196,7 +196,8 @@ impl<Id: NodeId, K> Apply<'_, Id, K> {
         timeline.sampling.record(Kind::Apply, (now - started).ns(), 1, now);
     }
 
-    /// The direct `commands` of the batch are taken to be spread evenly over its entries.
+    /// Records the durations of the batch's direct `commands`, which are assumed to be spread
+    /// evenly over its entries.
     #[inline(never)]
     fn time_direct_writes(&self, parts: Applied<'_>, commands: u64, now: Instant) {
         let Timeline { recorder, sampling, .. } = &*self.shared.replica.timeline;

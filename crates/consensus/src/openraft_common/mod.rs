@@ -1,9 +1,9 @@
 //! The logic shared by the adapters for openraft 0.9 and 0.10. This module uses no openraft types;
 //! each adapter translates its version's types into the types defined here.
 //!
-//! The files in `per_version` do use openraft's types. The two versions define distinct traits with the
-//! same names, so each adapter compiles those files as its own submodules, with its version of openraft
-//! imported as `api`.
+//! The files in `per_version` do use openraft's types. The two versions define distinct traits with
+//! the same names, so each adapter compiles those files as its own submodules, with its version of
+//! openraft imported as `api`.
 
 #![cfg_attr(
     not(all(feature = "openraft-base", feature = "openraft-0-10")),
@@ -46,7 +46,7 @@ pub(crate) use writes::ClientWrite;
 use std::fmt::Display;
 use std::num::NonZeroU32;
 
-/// One in this many append-entries RPCs is timed, which is every one.
+/// One in this many append-entries RPCs is timed. The value is 1, so all of them are.
 pub const SAMPLE_EVERY: NonZeroU32 = NonZeroU32::MIN;
 
 /// The trait bounds that both versions of openraft place on the ID of a node.

@@ -9,29 +9,32 @@ use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
 /// The value of `OwnEntries::end` while the node appends as the leader.
 const LEADING: u64 = u64::MAX;
 
-/// The log's task writes the indexes, and the state machine's task reads them.
+/// The ranges of entries that this node appended for clients while it led. The log's task writes
+/// them, and the state machine's task reads them.
 ///
 /// # Correctness
 ///
-/// Whoever asks about an entry has received it through one of openraft's channels, after the stores that
-/// concern that entry. Only a later term can race with it. That term releases `earlier`, `first` and `end` in
-/// this order, and a reader acquires them in the reverse order:
+/// Whoever asks about an entry has received it through one of openraft's channels, after the stores
+/// that concern that entry. So only the start of a later term can race with the reader. It releases
+/// `earlier`, `first` and `end` in this order, and a reader acquires them in the reverse order:
 ///
 /// - **Another leader's entry is not counted.** The node's entries end before its first append as a
 ///   follower, and a new `end` is not seen with an older `first`.
-/// - **An own entry is counted once.** A new `first` is seen with the ranges before it, and `earlier` is
-///   only asked about the indexes before the `first` that was seen.
+/// - **An own entry is counted once.** A new `first` is seen with the ranges before it, and
+///   `earlier` is only asked about the indexes before the `first` that was seen.
 #[derive(Debug)]
 pub(crate) struct OwnEntries {
     /// The first entry of the node's last term as the leader, after the blank one.
     first: AtomicU64,
-    /// The end of the entries of all its terms. The next leader may still commit them.
+    /// The index after the node's last own entry, or [`LEADING`]. It is kept after the node has
+    /// ceased to lead, because the next leader may still commit those entries.
     end: AtomicU64,
-    /// The end of the applied entries. It is released after they are counted.
+    /// The index after the last applied entry. It is released after the entries have been counted.
     applied_end: AtomicU64,
     /// Whether the next entry is blank. Relaxed: only the log's task uses it.
     is_elected: AtomicBool,
-    /// The entries of earlier terms that were not applied when the last one began.
+    /// The node's own entries from earlier terms that were still unapplied when its last term
+    /// began.
     earlier: ArcSwap<Vec<Range<u64>>>,
 }
 
@@ -68,7 +71,8 @@ impl OwnEntries {
         self.earlier.load_full().iter().map(overlap).sum()
     }
 
-    /// Returns `true` if the node has stopped appending as the leader, and has applied all of its entries.
+    /// Returns `true` if the node has stopped appending as the leader, and has applied all of its
+    /// entries.
     #[inline]
     pub fn are_applied(&self) -> bool {
         self.end.load(Relaxed) <= self.applied_end.load(Acquire)
@@ -87,8 +91,8 @@ impl OwnEntries {
         if is_blank {
             self.is_elected.store(false, Relaxed);
         }
-        // A leader that is elected again may have appended nothing as a follower in between. Only the blank
-        // entry then shows its new term.
+        // A leader that is elected again may have appended nothing as a follower in between. Only
+        // the blank entry then shows its new term.
         let is_first_as_leader = is_leader && (is_blank || end != LEADING);
         if is_first_as_leader {
             self.begin_term(end.min(index), index + u64::from(is_blank));
@@ -111,7 +115,8 @@ impl OwnEntries {
         self.end.swap(LEADING, Release);
     }
 
-    /// Called at a start, and for an append during a pause, whose entries may be blank or another leader's.
+    /// Forgets the node's own entries. Called at a start, and for an append during a pause, whose
+    /// entries may be blank or another leader's.
     #[inline]
     pub fn on_unseen_append(&self) {
         self.on_appended(0, false);

@@ -26,7 +26,8 @@ use tachometer_catalogue::raft::SnapshotTrigger;
 use tachometer_engine::{Collector, Error, Registry};
 use tachometer_support::sync::Mutex;
 
-/// A bare `OnceLock` would make the probes unwind safe only if `Id` is `UnwindSafe` too.
+/// A cached leader and its series. Without `AssertUnwindSafe`, the probes would be unwind safe only
+/// if `Id` is.
 type KnownLeader<Id> = AssertUnwindSafe<OnceLock<(Id, Weak<Member>)>>;
 
 /// What is known about the nodes that have used a probe.
@@ -68,15 +69,16 @@ pub(crate) struct ProbeState<Id, K> {
 
     pub direct_writes: DirectWrites,
     pub own_entries: OwnEntries,
-    /// The first leaders that this node has heard from. Finding any other takes several cache misses.
+    /// A cache of the first leaders that this node has heard from. Looking up any other takes
+    /// several cache misses.
     leaders: [KnownLeader<Id>; 6],
 
-    // Written for each entry.
+    // This comes after the fields that are only read, because the hooks write it for each entry.
     pub replica: Replica<Id>,
 
     /// Spawns a task on the node's executor. Set once the probe follows a node.
     pub spawn_ticker: OnceLock<fn(Ticker)>,
-    /// The flag that the newest log shares with its ticker, until that is spawned.
+    /// The newest log's `is_busy` flag, which waits here until its ticker is spawned.
     pub next_ticker: Mutex<Option<Weak<AtomicBool>>>,
     /// The roles in the last applied membership, and the log index of the latest membership whose
     /// changes were counted.
@@ -91,12 +93,14 @@ pub(crate) struct ProbeState<Id, K> {
     pub core_monitor: Arc<CoreMonitor>,
     pub indexes: Arc<Indexes>,
 
-    /// Read the operations, run `gauge_updates` and `core_monitor`, count the slowest write, and amend `indexes`.
+    /// The five collectors: for the operations in progress, the slowest write, `gauge_updates`,
+    /// `core_monitor`, and the amendment of `indexes`.
     collectors: [Option<Collector>; 5],
 }
 
 impl<Id: NodeId, K> ProbeState<Id, K> {
-    /// `flush_blocks_node` says whether this version of openraft waits for each append to be durable.
+    /// `flush_blocks_node` says whether this version of openraft waits for each append to be
+    /// durable.
     pub fn register(
         registry: &Registry,
         node: Id,
@@ -114,7 +118,8 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         let indexes = Arc::new(Indexes::new(registration, timeline.clone()));
         let collectors = [
             replica.operations.add_collector(registration),
-            // A write can end after its node, so this does not depend on the updater.
+            // The slowest write has a collector of its own, because a write can end after its node
+            // has stopped and the updater is gone.
             registration.add_collector(&timeline, Timeline::publish_slowest),
             registration.add_collector(&gauge_updates, GaugeUpdates::update),
             registration.add_collector(&core_monitor, CoreMonitor::publish),
@@ -155,7 +160,8 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         self.gauge_updates.update();
         self.replica.timeline.publish_slowest();
         self.core_monitor.stop();
-        // Not under the updater's lock, for which a scan of the groups may wait.
+        // Unregister the replica after `stop` has returned, and not in its closure. That runs under
+        // the updater's lock, for which a scan of the groups may be waiting.
         self.gauge_updates.stop(|| ());
         self.replica.unregister();
         self.indexes.freeze();
@@ -177,7 +183,8 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         if is_paused == self.is_paused() {
             return;
         }
-        // Responses are not seen during a pause, which must not count as waiting for a peer.
+        // Reset each peer's silence. Responses are not seen during a pause, and that time must not
+        // count as waiting for the peer.
         self.replica.members.for_each_peer(|peer| peer.link.on_response(self.replica.running()));
         // Relaxed: see `is_paused`.
         self.is_paused.store(is_paused, Ordering::Relaxed);
@@ -256,7 +263,8 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         }
     }
 
-    /// A follower that has applied all of its own entries has lost or refused any other cancelled write.
+    /// Forgets the cancelled writes once the node follows and has applied all of its own entries.
+    /// Any that are still in the tally were lost or refused.
     #[inline]
     pub fn forget_lost_writes(&self) {
         if self.votes.is_following() && self.own_entries.are_applied() {
@@ -264,7 +272,8 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         }
     }
 
-    /// Called before a vote is saved. A write that arrives from now on may wait until the node leads.
+    /// Called before a vote is saved. A write that arrives from now on may wait until the node
+    /// leads.
     pub fn on_saving_vote(&self) {
         self.forget_lost_writes();
         self.votes.on_saving();
@@ -291,8 +300,8 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
 }
 
 impl<Id, K> ProbeState<Id, K> {
-    /// Spawns the ticker of the node's log, unless it runs. Must be called on the node's task. Returns
-    /// `false` if the probe follows no node yet.
+    /// Spawns the ticker of the node's log, unless it runs. Must be called on the node's task.
+    /// Returns `false` if the probe follows no node yet.
     #[cold]
     pub fn start_ticker(&self) -> bool {
         let Some(spawn) = self.spawn_ticker.get() else { return false };

@@ -23,7 +23,8 @@ struct Node {
 }
 
 impl Node {
-    /// Starts a node of openraft 0.9 whose leader is node 1, and whose log flushes in the background.
+    /// Starts a node of openraft 0.9 whose leader is node 1, and whose log flushes in the
+    /// background.
     fn start(registry: &Registry, id: u64) -> Node {
         let scope = registry.scope([("replica", &*id.to_string())]).unwrap();
         let state = Arc::new(ProbeState::register(&scope, id, (), false, true).unwrap());
@@ -92,7 +93,8 @@ fn the_hooks_of_a_write_neither_lock_nor_allocate() {
             let connection = Connection::new(&state, &2);
             connection.link.is_voter.store(true, Relaxed);
             let mut locks = 0;
-            // Each write is the slowest so far, and waits long enough to be charged to the follower.
+            // Each write is the slowest so far, and waits long enough to be charged to the
+            // follower.
             let mut write = |index: u64| {
                 let locks_before = locks_taken();
                 let write = ClientWrite::start(&state, 1);
@@ -252,7 +254,8 @@ fn repeated_stalls_of_an_idle_leader_do_not_make_a_follower_slow() {
                     move |_| if is_due() { Poll::Ready(()) } else { Poll::Pending },
                 )
             }));
-            // Returns the milliseconds that a request is charged with if it spans the executor's next turn.
+            // Returns the milliseconds that a request is charged with if it spans the executor's
+            // next turn.
             let mut turn = |millis| {
                 assert!(task.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending());
                 let start = state.replica.running();

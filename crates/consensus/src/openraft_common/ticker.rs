@@ -1,8 +1,9 @@
 //! A task that shows whether an openraft node's executor runs.
 //!
-//! openraft's own ticks cannot be observed. While the executor is blocked, responses wait for the node,
-//! and that time must not be charged to its peers. The task notices a stall only once it is due, so the
-//! rest of its sleep is still charged. It therefore sleeps less while that can add up to an alert.
+//! openraft's own ticks cannot be observed. While the executor is blocked, responses wait for the
+//! node, and that time must not be charged to its peers. The task notices a stall only when its own
+//! timer is due, so the part of a stall before that is still charged to them. The task therefore
+//! sleeps less on a busy leader, where such errors could add up to an alert.
 
 use super::core_monitor::CoreMonitor;
 use crate::primitives::watchdog::Expectation;
@@ -12,19 +13,20 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-/// How long the task sleeps on a leader that has appended or stalled within [`IDLE_PERIOD`], and otherwise.
+/// How long the task sleeps on a leader that has appended or stalled within [`IDLE_PERIOD`].
+/// Otherwise it sleeps for that period.
 const BUSY_PERIOD: Duration = Duration::from_millis(100);
 const IDLE_PERIOD: Duration = Duration::from_secs(1);
 
-/// The lateness that a timer can have.
+/// How late the task's timer may fire without that counting as a stall.
 const TOLERANCE: Duration = Duration::from_millis(20);
 
-/// Runs until the node's log is dropped.
+/// The task. It runs until the node's log is dropped.
 pub(crate) struct Ticker {
     pub(super) timeline: Arc<Timeline>,
     pub(super) core_monitor: Arc<CoreMonitor>,
-    /// The log owns this, and sets it when the node appends as the leader. Relaxed: it only decides how
-    /// long the task sleeps.
+    /// The log owns this, and sets it when the node appends as the leader. Relaxed: it only decides
+    /// how long the task sleeps.
     pub(super) is_busy: Weak<AtomicBool>,
 }
 
@@ -41,7 +43,8 @@ impl Ticker {
             watchdog.add_delay(overdue);
             watchdog.expect(Expectation::Ticks);
             self.core_monitor.poll();
-            // The core waits for the state machine only if their queue is full, which cannot be seen.
+            // The core counts as unblocked only if no append, apply or call is in progress. An
+            // apply blocks it only if the state machine's queue is full, but that cannot be seen.
             let Timeline { log_writes, applies, calls, .. } = &*self.timeline;
             if log_writes.read().0 + applies.read().0 == 0 && calls.read().is_none() {
                 self.core_monitor.on_unblocked();

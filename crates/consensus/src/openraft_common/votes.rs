@@ -98,11 +98,13 @@ impl Votes {
         }
     }
 
-    /// Returns `true` unless a node that still had no leader would have sent another pre-vote by now.
-    /// Nothing else shows that an idle node without the wrapper of `Raft` hears its leader again.
+    /// Returns `true` if the last pre-vote is so recent that the next one is not due yet. If the
+    /// pre-votes stop, the node has a leader again. For an idle node without the wrapper of `Raft`,
+    /// nothing else shows that.
     ///
-    /// openraft repeats a pre-vote at its first tick after an election timeout, or after three if the
-    /// node is behind. It ticks at least every one and a half heartbeats, and 0.10.2 needs no tick.
+    /// openraft repeats a pre-vote at its first tick after an election timeout, or after three if
+    /// the node is behind. It ticks at least every one and a half heartbeats, and 0.10.2 needs no
+    /// tick.
     pub fn is_pre_voting(&self, heartbeat: Duration, election_timeout: Duration) -> bool {
         let timeouts = if self.is_behind.load(Ordering::Relaxed) { 3 } else { 1 };
         let two_ticks = heartbeat.saturating_mul(3).max(MIN_TICK_ALLOWANCE);

@@ -1,9 +1,9 @@
 //! Counts and times client writes. The [`Timeline`] divides each write into stages.
 //!
 //! A write that does not pass through the wrapper of `Raft` is called direct. A leader counts the
-//! commands that it applies beyond those that the wrapper has proposed. It also times them, from their
-//! append until they are applied. If the application reports its writes
-//! itself, neither kind is counted or timed.
+//! commands that it applies beyond those that the wrapper has proposed. It also times them, from
+//! their append until they are applied. If the application reports its writes itself, neither kind
+//! is counted or timed.
 
 use super::direct_writes::DirectWrites;
 use super::state::ProbeState;

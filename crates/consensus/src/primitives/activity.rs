@@ -47,8 +47,9 @@ impl BusyClock {
 ///
 /// # Correctness
 ///
-/// **An operation is never given the start of an earlier one**, which would show idle time as a stall. A
-/// reader gets `count` first; see [`Published`].
+/// **An operation is never given the start of an earlier one**, which would show idle time as a
+/// stall. The writer sets `oldest` before `count`, and a reader loads `count` first; see
+/// [`Published`].
 #[derive(Debug, Default)]
 pub(crate) struct InProgress {
     count: Published,
@@ -87,8 +88,9 @@ impl InProgress {
 ///
 /// # Correctness
 ///
-/// **The slot shows its holder's start until that holder frees it.** A claim is a compare-and-swap from zero,
-/// so no other succeeds in between. The word publishes nothing, so all accesses are relaxed.
+/// **The slot shows its holder's start until that holder frees it.** A claim is a compare-and-swap
+/// from zero, so no other succeeds in between. The word publishes nothing, so all accesses are
+/// relaxed.
 #[derive(Debug, Default)]
 pub(crate) struct Slot(AtomicU64);
 
@@ -114,13 +116,14 @@ impl Slot {
     }
 }
 
-/// Shows that a task is in a call, without a reading of the clock. The age of a call is counted from
-/// when a reader first saw it.
+/// Shows that a task is in a call, without a reading of the clock. The age of a call is counted
+/// from when a reader first saw it.
 ///
 /// # Correctness
 ///
-/// **Two calls are never taken for a long one.** They have different sequence numbers, and a reader notes the
-/// time after it has seen a number, but measures up to a time before it sees that number again.
+/// **Two calls are never taken for one long call.** They have different sequence numbers. A reader
+/// takes a call's start time after it has first seen the number, and its end time before it sees
+/// the same number again.
 #[derive(Debug, Default)]
 #[repr(C)]
 pub(crate) struct Calls {

@@ -5,9 +5,9 @@
 //! module divides the log into *runs* of consecutive entries, and keeps a summary of each run. A
 //! new run holds the entries that were appended within one millisecond.
 //!
-//! When the list is full, adjacent runs are merged, and it grows only if that frees too little. A merged
-//! run may span only a small fraction of its own age, so the computed age of an entry has a small
-//! relative error, however old the log is.
+//! When the list is full, adjacent runs are merged, and it grows only if that frees too little. A
+//! merged run may span only a small fraction of its own age, so the computed age of an entry has a
+//! small relative error, however old the log is.
 //!
 //! Entries that were in the log when the process started are not read. Their age is measured from
 //! startup, and their size is taken to be the mean size of the entries appended since then.
@@ -25,7 +25,8 @@ const MAX_RUNS: usize = tachometer_adapters::limits::MAX_OPENRAFT_MARKS;
 /// An append extends the newest run if that run began less than this long ago.
 const RESOLUTION_NS: u64 = 1_000_000;
 
-/// A merged run may span at most its age divided by this, with which [`MAX_RUNS`] can span a year.
+/// A merged run may span at most its age divided by this. With that ratio, [`MAX_RUNS`] runs can
+/// cover a year.
 const AGE_DIVISOR: u64 = 8;
 
 /// Fewer runs than this are never merged.
@@ -40,7 +41,7 @@ const RUNS_AFTER_MERGING: usize = MAX_RUNS * 7 / 8;
 /// The number of runs whose spacing shows how often entries come.
 const RECENT_RUNS: usize = 8;
 
-/// A log that has had no append for longer is taken to be idle.
+/// A longer gap between appends means that the log is idle, and does not count as an interruption.
 const LONGEST_INTERRUPTION_NS: u64 = 20_000_000_000;
 
 /// The append times and sizes of one log's entries, as a list of runs.
@@ -57,7 +58,7 @@ pub(crate) struct AppendHistory {
     started_at: Option<Stamp>,
     /// The entries before this index are known to be durable.
     durable_end: u64,
-    /// The end of the last interruption that was taken.
+    /// When [`AppendHistory::take_interruption_ns`] was last called.
     interrupted_until: Option<Stamp>,
 }
 
@@ -141,7 +142,8 @@ impl AppendHistory {
         }
     }
 
-    /// Returns by how much the next append is overdue, without the time that earlier calls returned.
+    /// Returns for how long the appends have been interrupted: the time since the last one, minus
+    /// their usual spacing. Time that an earlier call has returned is not returned again.
     pub fn take_interruption_ns(&mut self, now: Stamp) -> u64 {
         let untaken_ns =
             self.interrupted_until.replace(now).map_or(u64::MAX, |at| now.ns_since(at));
@@ -154,7 +156,8 @@ impl AppendHistory {
         }
     }
 
-    /// Merges adjacent runs other than the recent ones, so that at most `RUNS_AFTER_MERGING` remain.
+    /// Merges adjacent runs other than the recent ones, so that at most `RUNS_AFTER_MERGING`
+    /// remain.
     fn coarsen(&mut self, now: Stamp) {
         let (mut last_kept, recent) = (0, self.runs.len() - RECENT_RUNS);
         for position in 1..recent {
@@ -206,8 +209,8 @@ impl AppendHistory {
         }
     }
 
-    /// Returns the number of entries in the log, and their bytes. The bytes are unknown until an entry
-    /// with a size has been appended.
+    /// Returns the number of entries in the log, and their bytes. The bytes are unknown until an
+    /// entry with a size has been appended.
     pub fn entries_and_bytes(&self) -> (u64, Option<u64>) {
         let sum = |field: fn(&Run) -> u64| self.runs.iter().map(field).fold(0, u64::saturating_add);
         let preexisting = self.preexisting.end.saturating_sub(self.preexisting.start);
@@ -231,8 +234,8 @@ impl AppendHistory {
         self.appended_since_start(index)
     }
 
-    /// Returns the entries from index `from` on that were appended since startup, as ranges with the
-    /// time that [`AppendHistory::appended_at`] gives them.
+    /// Returns the entries from index `from` on that were appended since startup, as ranges with
+    /// the time that [`AppendHistory::appended_at`] gives them.
     pub fn appends_from(&self, from: u64) -> impl Iterator<Item = (Range<u64>, Stamp)> {
         let parts = self.runs.iter().flat_map(|run| {
             [(run.first..run.first + 1, run.first_at), (run.first + 1..run.end(), run.last_at)]

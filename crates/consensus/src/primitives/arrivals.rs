@@ -1,23 +1,29 @@
-//! Estimates how many requests have arrived at one of many groups, which has no series to count them in.
+//! Estimates how many requests have arrived at one of many groups, which has no series to count
+//! them in.
 
 use super::sync::light_barrier;
 use super::tally::Tally;
 use std::cell::Cell;
 
-/// An addition stands for at most this share of the arrivals so far. So the count is exact up to twice this number.
+/// One sampled addition stands for at most the count so far divided by this. The count is therefore
+/// exact up to twice this number.
 const RESOLUTION: u64 = if cfg!(tachometer_loom) { 1 } else { 1_024 };
 
-/// The arrivals since the last scan. They are only the divisor of a group's share of bad requests.
+/// The number of requests that have arrived since the last scan. An estimate is enough, because it
+/// is only the divisor of a group's share of bad requests.
 ///
-/// If each request added to one word, the threads of a busy group would take its cache line from each other. So once
-/// the count is large, only one request in `step` adds, and it adds `step`. The others only read the word.
+/// If each request added to one word, the threads of a busy group would take its cache line from
+/// each other. So once the count is large, only one request in `step` adds, and it adds `step`. The
+/// others only read the word.
 ///
 /// # Correctness
 ///
-/// **Each open request is seen after some take that returns more than zero.** For one that adds, that is a property
-/// of a [`Tally`]. One that does not has seen a large count, and the take that removes that count leaves one arrival for
-/// the next. A cut lies between the two takes. Its heavy barrier pairs with the request's light one, so the request is
-/// visible by then.
+/// **Each open request is visible after some take that returns more than zero.** The scan relies on
+/// this, because it looks for open requests only after such a take. For a request that adds to the
+/// count, it is a property of a [`Tally`]. A request that does not add has seen a large count, and
+/// the take that removes that count leaves one arrival for the next take. A cut lies between the
+/// two takes. Its heavy barrier pairs with the request's light one, so the request is visible by
+/// then.
 #[derive(Debug, Default)]
 pub(crate) struct Arrivals(Tally);
 
@@ -28,7 +34,8 @@ impl Arrivals {
         self.add_one_if(is_one_in);
     }
 
-    /// `is_chosen` decides whether this is the request that adds a step of the given size.
+    /// Counts a request. Once the count is large, `is_chosen` decides whether this request adds a
+    /// whole step of the given size, or nothing.
     #[inline]
     pub fn add_one_if(&self, is_chosen: impl FnOnce(u64) -> bool) {
         light_barrier();
@@ -40,7 +47,8 @@ impl Arrivals {
         }
     }
 
-    /// Called before each metrics snapshot.
+    /// Returns the arrivals since the last call. Of a large count, it leaves one for the next call,
+    /// as the argument above requires.
     pub fn take(&self) -> u64 {
         let count = self.0.take();
         if count / RESOLUTION <= 1 {
@@ -51,11 +59,13 @@ impl Arrivals {
     }
 }
 
-/// Returns `true` in one of `n` calls on average, also among each second or each tenth call.
+/// Returns `true` in one of `n` calls on average. That also holds for every second or every tenth
+/// call, so groups that a thread serves in turn are sampled equally.
 #[inline]
 fn is_one_in(n: u64) -> bool {
     thread_local!(static PHASE: Cell<u32> = const { Cell::new(0) });
-    // The multiples of 2³² divided by the golden ratio are spread evenly, as are those of each multiple of it.
+    // Step by 2³² divided by the golden ratio. The multiples of that are spread evenly, also if
+    // only every k-th is taken.
     PHASE.set(PHASE.get().wrapping_add(0x9E37_79B9));
     u64::from(PHASE.get()).saturating_mul(n) < 1 << 32
 }

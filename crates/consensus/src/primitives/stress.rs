@@ -1,4 +1,4 @@
-//! The claims of the probe's own protocols, on real threads.
+//! Stress tests of the claims that the probe's own protocols make, on real threads.
 
 use super::activity::Slot;
 use super::arrivals::Arrivals;
@@ -12,7 +12,8 @@ use tachometer_engine::{ManualClock, Registry};
 
 pub const ROUNDS: u64 = 300_000;
 
-/// Calls `check` while three threads call `write` once for each number below [`ROUNDS`], and once more after that.
+/// Calls `check` while three threads call `write` once for each number below [`ROUNDS`], and once
+/// more after that.
 pub fn race(write: impl Fn(u64) + Sync, mut check: impl FnMut()) {
     std::thread::scope(|scope| {
         let write = &write;

@@ -1,5 +1,5 @@
-//! All that the probe's own protocols synchronize with. `loom-tests/tests/models/consensus.rs` compiles
-//! their files with loom's types in place of this module.
+//! The synchronization types of the probe's own protocols. `loom-tests/tests/models/consensus.rs`
+//! compiles the protocols' files with loom's types in place of this module.
 
 pub(crate) use arc_swap::ArcSwap;
 pub(crate) use std::sync::atomic::AtomicU64;

@@ -7,11 +7,11 @@ use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
 ///
 /// # Correctness
 ///
-/// - **Each unit is taken once**, because every change is one read-modify-write of one word. A take that
-///   loads a stale zero leaves the units to the next.
+/// - **Each unit is taken once**, because every change is one read-modify-write of one word. A take
+///   that loads a stale zero leaves the units to the next.
 /// - **Whoever takes a unit sees what happened before it was added.** An addition releases, a take
-///   acquires, and the changes between them continue the release sequence. So what a collector records
-///   for a unit is never in a snapshot without the counts and indexes that came before it.
+///   acquires, and the changes between them continue the release sequence. So what a collector
+///   records for a unit is never in a snapshot without the counts and indexes that came before it.
 #[derive(Debug, Default)]
 pub(crate) struct Tally(AtomicU64);
 
@@ -21,7 +21,7 @@ impl Tally {
         self.0.fetch_add(amount, Release);
     }
 
-    /// Relaxed: this is only a hint or an estimate.
+    /// Returns the sum without taking it. Relaxed: the result is only a hint or an estimate.
     #[inline(always)]
     pub fn peek(&self) -> u64 {
         self.0.load(Relaxed)
@@ -36,9 +36,9 @@ impl Tally {
 ///
 /// # Correctness
 ///
-/// **For each offer, some take returns that value or a lower one.** An offer either sees such a value in
-/// the word or puts its own there, and only a take raises the word. Each change is one read-modify-write.
-/// The word publishes nothing, so all accesses are relaxed.
+/// **For each offer, some take returns that value or a lower one.** An offer either sees such a
+/// value in the word or puts its own there, and only a take raises the word. Each change is one
+/// read-modify-write. The word publishes nothing, so all accesses are relaxed.
 #[derive(Debug)]
 pub(crate) struct Least(AtomicU64);
 

@@ -1,8 +1,8 @@
 //! Whether a node's loop runs. A node cannot see responses while it does not run, so that time is
 //! not charged to its peers.
 //!
-//! One task feeds the watchdog regularly, and each time promises to be back within an allowance. The
-//! *running time* is a clock that stands still once that promise is overdue.
+//! One task feeds the watchdog regularly, and each time promises to be back within an allowance.
+//! The *running time* is a clock that stands still once that promise is overdue.
 
 use crate::time::{Instant, MS, RunningTime, Span};
 use std::time::Duration;
@@ -10,17 +10,17 @@ use tachometer_adapters::probes::paused_within_last;
 use tachometer_engine::adapter::RunningClock;
 use tachometer_engine::adapter::probe::Published;
 
-/// The collector of process metrics measures no shorter pause.
+/// The shortest pause that the collector of process metrics measures.
 const SHORTEST_PAUSE_NS: u64 = 100 * MS;
 
 /// What it means if the loop is silent.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Expectation {
-    /// Nothing, because no task feeds the watchdog.
+    /// A silence means nothing, because no task feeds the watchdog.
     None,
-    /// It has never ticked, so it may be idle or wait for its peers.
+    /// The loop has never ticked, so it may be idle or waiting for its peers.
     NoTicks,
-    /// It may be idle.
+    /// The loop ticks, but may stop doing so while it is idle.
     MayIdle,
     Ticks,
 }
@@ -39,7 +39,7 @@ pub(crate) struct Watchdog {
     /// The time for which something other than the log is known to have held up the loop.
     delay: Published,
     seen_at: Published,
-    /// It is set after `seen_at`, and read before it.
+    /// The [`Expectation`]. It is set after `seen_at`, and read before it.
     expectation: Published,
 }
 
@@ -107,7 +107,7 @@ impl Watchdog {
     /// Returns the time since the task was last seen, without the pauses of the process.
     pub fn silence(&self, now: Instant) -> Option<Silence> {
         let expectation = self.expectation();
-        // A loop has not stopped just because its whole process was paused.
+        // Subtract the pauses of the whole process, which do not mean that the loop has stopped.
         let unseen = now - Instant(self.seen_at.get());
         let duration = (unseen - paused(unseen)).duration();
         (expectation != Expectation::None).then_some(Silence { duration, expectation })

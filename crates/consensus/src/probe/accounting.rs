@@ -1,13 +1,14 @@
 //! Accounts for the time of a consensus loop, so that its own stalls are not charged to its peers.
 //!
-//! - The loop is *blocked* from the start of an append or an apply until that ends, or until the loop
-//!   handles an event, which shows that the work is on another thread.
-//! - It is *delayed* while anything but its log holds it up: a long apply, a pause of the process, or a
-//!   gap that its ticks do not explain. The stages of a write leave that time out of its replication.
+//! - The loop is *blocked* from the start of an append or an apply until that ends, or until the
+//!   loop handles an event, which shows that the work is on another thread.
+//! - It is *delayed* while anything but its log holds it up: a long apply, a pause of the process,
+//!   or a gap that its ticks do not explain. The stages of a write leave that time out of its
+//!   replication.
 //! - A *stall* is a block or a delay of [`STALL_NS`] or more. Round trips leave it out.
 //!
-//! This part neither reads the clock nor records anything, and it needs no call for each operation: a
-//! [check](LoopTime::check) accounts for all the time since the previous reading.
+//! This module neither reads the clock nor records anything. It needs no call for each operation,
+//! because a [check](LoopTime::check) accounts for all the time since the previous reading.
 
 use crate::primitives::watchdog::Watchdog;
 use crate::time::{Instant, MS, RunningTime, STALL_NS, Span};
@@ -16,14 +17,16 @@ use std::ops::Range;
 /// How often a busy loop feeds the watchdog.
 const CHECK_MS: u64 = 20;
 
-/// The longest interval between ticks that is expected, and the one before the first tick. Two of these
-/// with their checks, and a second without requests, must be too short for a peer to count as down.
+/// The longest interval between ticks that is expected. It is also assumed before the first tick.
+/// It is small enough that two such intervals with their checks, plus a second without requests,
+/// stay below the 3 s after which a peer counts as down.
 const MAX_TICK_MS: u64 = 960;
 
-/// The number of intervals from which the period of the loop's timer is known.
+/// The period of the loop's timer is trusted once this many intervals between ticks have been seen.
 const MIN_TICKS: u64 = 8;
 
-/// A loop that has had no event for a shorter time may well be idle while another thread applies.
+/// An apply counts as having blocked the loop only if the loop handled no event for this long. In a
+/// shorter time, the loop may just have been idle while another thread applied.
 const MIN_INLINE_APPLY_MS: u64 = 20;
 
 /// The work that blocks the loop.
@@ -41,7 +44,7 @@ pub(super) struct LoopTime {
     now: Instant,
     checked_at: Instant,
     check_interval: Span,
-    /// The difference between the time and the running time.
+    /// The total time for which the loop has not run: the clock minus the running time.
     absence: Span,
     blocker: Blocker,
     /// Whether the loop has looked for messages since `last_stall`.
@@ -50,7 +53,8 @@ pub(super) struct LoopTime {
     /// The part of the current block that checks have already counted as a delay.
     counted_delay: Span,
     millisecond: Span,
-    /// It ends after [`Instant::ZERO`], the time of an untimed request.
+    /// The start and the end of the last stall. Its initial value ends after [`Instant::ZERO`], so
+    /// that an untimed request always counts as having met a stall.
     last_stall: Range<Instant>,
     ticks: Ticks,
 }
@@ -60,11 +64,12 @@ struct Ticks {
     count: u64,
     first_at: Instant,
     last_at: Instant,
-    /// The usual time between two ticks. It rises when the loop is slow in every turn, so that such a loop
-    /// still counts as running, and notices a silent peer.
+    /// The usual time between two ticks. It rises when the loop is slow in every turn, so that such
+    /// a loop still counts as running, and notices a silent peer.
     interval: Span,
-    /// The lowest mean of all intervals since the first tick. It does not rise, so that slow turns are not
-    /// charged to round trips. It is zero before the first tick, when any gap may be a stall.
+    /// The lowest mean of all intervals since the first tick. It does not rise, so that slow turns
+    /// are not charged to round trips. It is zero before the first tick, when any gap may be a
+    /// stall.
     period: Span,
 }
 
@@ -101,18 +106,20 @@ impl LoopTime {
         !now.is_within(self.check_interval, self.checked_at)
     }
 
-    /// Moves on to `now`, after a time that is known not to be a delay.
+    /// Moves on to `now` without counting the elapsed time as a delay.
     #[inline(always)]
     pub fn advance(&mut self, now: Instant) {
         self.now = now;
     }
 
-    /// Moves on to `now`, and feeds the `watchdog`. The process was `paused` for a part of that time.
+    /// Moves on to `now`, and feeds the `watchdog`. The process was `paused` for a part of that
+    /// time.
     #[inline]
     pub fn check(&mut self, now: Instant, paused: Span, watchdog: &Watchdog) {
         let (gap, period) = (now - self.now, self.ticks.period.min(self.ticks.interval));
-        // The allowance follows the recent ticks, so a loop that is slow in every turn stays within it. Its
-        // gaps still exceed two periods of its timer.
+        // The loop is late if the watchdog is overdue, or if the gap exceeds two periods of its
+        // timer. The second test catches a loop that is slow in every turn, for which the
+        // watchdog's allowance has grown with the recent ticks.
         let is_late =
             watchdog.overdue(now) > Span::ZERO || gap > (period + self.check_interval) * 2;
         watchdog.on_seen(now, (self.ticks.interval + self.check_interval) * 2);
@@ -134,7 +141,7 @@ impl LoopTime {
     /// Returns the time between two ticks, as far as it is known.
     #[cfg(feature = "raft-base")]
     pub fn tick_length(&self) -> Span {
-        // The period includes the time for which a loop has been idle.
+        // Cap the result, because the period includes any time for which the loop was idle.
         const LONGEST_MS: u64 = 2_000;
         let Ticks { count, interval, period, .. } = self.ticks;
         if count > MIN_TICKS { period.min(self.millisecond * LONGEST_MS) } else { interval }
@@ -143,7 +150,7 @@ impl LoopTime {
     #[inline]
     pub fn on_tick(&mut self) {
         let (ticks, now) = (&mut self.ticks, self.now);
-        // One late tick must not hide the next.
+        // Limit how much one late tick can raise the interval, so that it does not hide the next.
         let longest =
             (ticks.interval * 2 + self.check_interval).min(self.millisecond * MAX_TICK_MS);
         ticks.interval = (ticks.interval * 3 + (now - ticks.last_at).min(longest)) / 4;
@@ -175,7 +182,8 @@ impl LoopTime {
         self.blocker = Blocker::None;
     }
 
-    /// Counts the block so far as a delay, unless it is too short to tell.
+    /// Counts the current block as a delay, unless it is too short to show that the work ran on the
+    /// loop's thread.
     #[inline(always)]
     pub fn count_block_as_delay(&mut self, watchdog: &Watchdog) {
         let blocked = self.now - self.blocked_since;
@@ -191,8 +199,8 @@ impl LoopTime {
         self.has_polled = true;
     }
 
-    /// Called when responses have had to wait for the loop from `start` until now. Stalls without a poll
-    /// between them are one.
+    /// Records a stall if responses have had to wait for the loop from `start` until now, and that
+    /// was long enough. Two stalls are joined if the loop has not looked for messages between them.
     #[inline]
     pub fn on_busy_since(&mut self, start: Instant) {
         if self.now - start >= self.millisecond * (STALL_NS / MS) {
@@ -244,7 +252,8 @@ mod tests {
             self.time.on_tick();
         }
 
-        /// Returns the delay after the first tick, and the round trip and the running time since `start`.
+        /// Returns the delay after the first tick, and the round trip and the running time since
+        /// `start`.
         fn totals(&self, start: Instant) -> [u64; 3] {
             let now = self.time.now();
             [

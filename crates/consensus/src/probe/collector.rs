@@ -1,4 +1,5 @@
-//! The state that a probe shares with its node, and the collector that reads what the node publishes.
+//! The state that a probe shares with its node, and the collector that reads what the node
+//! publishes.
 
 use super::dormant::{DELAY_NS, Dormant, Fingerprint};
 use crate::recording::link::Link;
@@ -27,7 +28,7 @@ pub(crate) struct Shared {
     pub(super) state: Mutex<State>,
 }
 
-/// What changes seldom.
+/// The state that seldom changes, and so is behind a lock.
 #[derive(Default)]
 #[repr(C)]
 pub(super) struct State {
@@ -35,10 +36,12 @@ pub(super) struct State {
     /// The fingerprint of an idle and settled node, and when the collector first saw it.
     idle: Option<(Fingerprint, Instant)>,
     pub running: Option<Running>,
-    /// What the series were last set from, and whether that was after the collector had run.
+    /// The progress from which the series were last set. `needs_amending` says whether that
+    /// happened after the collector had run.
     progress: Progress,
     needs_amending: bool,
-    /// Set while the gauges of [`Shared::update`] stay the same unless these or the indexes change.
+    /// The inputs of the last [`Shared::update`], if its gauges stay the same until these inputs or
+    /// the indexes change.
     settled: Option<Inputs>,
     /// See `Probe::reports_appends_late`.
     pub has_late_appends: bool,
@@ -76,7 +79,8 @@ fn publish_traffic(progress: &Progress, members: &[(u64, Arc<Member>)]) {
 }
 
 impl Shared {
-    /// Registers the series, and the callback that runs [`Shared::collect`] before each metrics snapshot.
+    /// Registers the series, and the callback that runs [`Shared::collect`] before each metrics
+    /// snapshot.
     pub fn register(registry: &Registry) -> Result<(Arc<Shared>, Option<Collector>), Error> {
         let is_polled = false;
         let replica = Replica::register(registry, READY, is_polled)?;
@@ -120,7 +124,8 @@ impl Shared {
                 (replica.running(), members.iter().filter_map(|(_, it)| it.peer.get()));
             peers.all(|peer| is_responsive(*counts_ticks, &peer.link, peer.link.silence(running)))
         };
-        // Neither another probe of the scope nor a follower that goes down changes the inputs.
+        // Check two things that the inputs do not show: another probe in the scope may have set the
+        // gauges, and a follower may have gone down.
         let is_settled = state.settled == Some(self.inputs())
             && replica.timeline.is_alone()
             && (status.replication.is_none() || are_followers_up());
@@ -131,7 +136,8 @@ impl Shared {
                 publish_traffic(&state.progress, &members);
             }
             Some(Change::Indexes) | None => {
-                // A reference to a member would keep it registered.
+                // Drop the list first. `update` cannot remove a member while this reference to it
+                // exists.
                 drop(members);
                 self.update(state);
             }
@@ -145,7 +151,8 @@ impl Shared {
             (&self.replica, &mut state.progress, self.replica.members.all());
         progress.refresh(&self.replica.timeline.words, &members);
         publish_traffic(progress, &members);
-        // Only an update removes those, so it must run again until they are gone.
+        // Only an update removes the members that are no longer listed, so the state is not settled
+        // until they are gone.
         let has_unlisted_members = members.len() > status.roles.len().max(1);
         drop(members);
         let inputs = self.inputs();
@@ -164,7 +171,8 @@ impl Shared {
         status.is_idle = inputs.is_idle;
         status.durable = progress.durable;
         status.last_applied = progress.applied;
-        // Followers need not confirm anything until their leader has appended an entry.
+        // Judge the followers' progress only once the leader has appended an entry. Until then they
+        // need not confirm anything.
         status.knows_progress = inputs.knows_progress && has_own_entries;
         let series = replica.series();
         series.raft.last_log_index.set(status.last_index as f64);
@@ -183,7 +191,8 @@ impl Shared {
         };
         let liveness = Liveness { timeout: ELECTION_GRACE, is_responsive: &is_responsive };
         replica.update(id, status, liveness);
-        // The age of a lag grows with time.
+        // A follower that lags keeps the state from settling, because the age of its lag grows with
+        // time.
         let has_lag = status.replication.iter().flatten().any(|(_, matched)| {
             matched.map_or(status.knows_progress, |index| index < status.last_index)
         });
@@ -191,7 +200,8 @@ impl Shared {
         state.needs_amending = true;
     }
 
-    /// Gives the snapshot the [progress](crate::timeline::progress) that the node has made since `collect`.
+    /// Gives the snapshot the [progress](crate::timeline::progress) that the node has made since
+    /// `collect`.
     fn amend(&self, amendments: &mut Amendments) {
         let (mut state, members) = (self.state.lock(), &self.replica.members);
         match &state.dormant {
@@ -244,7 +254,8 @@ impl Shared {
                 .publish(is_in_turn || self.replica.timeline.words.is_blocked.load(Relaxed));
             let idle = state.idle.filter(|it| it.0 == fingerprint).unwrap_or((fingerprint, now));
             state.idle = state.settled.is_some_and(|it| it.is_idle).then_some(idle);
-            // The collector of a row does not run at all while it is idle.
+            // A row needs no dormant state, because its collector does not run at all while it is
+            // idle.
             if state.idle.is_some()
                 && !self.replica.registration.is_row()
                 && (now - idle.1).ns() > DELAY_NS

@@ -1,7 +1,8 @@
 //! The collector's shortcut for a group that is declared idle.
 //!
-//! A few seconds after the node's last call, only four series still change. With thousands of groups, the
-//! collector's cost is its cache misses, so this keeps what it needs for those series in one place.
+//! A few seconds after the node's last call, only four series still change. With thousands of
+//! groups, the collector's cost is its cache misses, so this keeps what it needs for those series
+//! in one place.
 
 use crate::recording::link::{Link, Traffic};
 use crate::replica::Replica;
@@ -12,11 +13,13 @@ use std::time::Duration;
 use tachometer_engine::adapter::wall_time;
 use tachometer_engine::{Counter, Gauge};
 
-/// After this long without a call, the running time stands still, and the round trips have expired.
+/// A node becomes dormant after this long without a call. By then its running time stands still,
+/// and its round trips have expired.
 pub(super) const DELAY_NS: u64 = 6_000 * MS;
 
-/// Changes with each call of an idle node that does not lock the probe's state, except `received`, and
-/// before that call records anything. A call that reads the clock feeds the watchdog.
+/// A value that shows whether an idle node's loop has run. Each call changes it before recording
+/// anything, except for `received` and the calls that lock the probe's state. A call that reads the
+/// clock changes `seen_at`, because it feeds the watchdog.
 #[derive(Clone, Copy, PartialEq)]
 pub(super) struct Fingerprint {
     seen_at: Instant,
@@ -47,7 +50,7 @@ impl Fingerprint {
 pub(super) struct Dormant {
     pub fingerprint: Fingerprint,
     pub published_at: Instant,
-    /// Each is `None` if the series stands still.
+    /// The series that change with time alone. Each is `None` if it stands still for this node.
     loop_silence: Option<Gauge>,
     serving_time: Option<Counter>,
     peers: Vec<DormantPeer>,
@@ -61,7 +64,8 @@ struct DormantPeer {
 }
 
 impl Dormant {
-    /// Called after all series have been set. Returns `None` if any others may still change with time.
+    /// Returns the dormant state of a node whose series have just been set, or `None` if other
+    /// series than its four may still change with time.
     pub fn new(replica: &Replica<u64>, fingerprint: Fingerprint, now: Instant) -> Option<Dormant> {
         let metrics = &replica.registration.series.condition;
         let (is_serving, published_at) = replica.condition.at_rest()?;
@@ -92,8 +96,8 @@ impl Dormant {
         })
     }
 
-    /// Whether the loop has made any call. The fingerprint shows neither one that is still in progress, nor
-    /// `received`.
+    /// Whether the loop has made any call. Besides the fingerprint, this checks for a call in
+    /// progress and for `received`, which the fingerprint does not show.
     fn has_loop_run(&self, replica: &Replica<u64>) -> bool {
         Fingerprint::read(replica) != self.fingerprint
             || replica.timeline.calls.read().is_some()
@@ -103,7 +107,8 @@ impl Dormant {
     /// Sets the series, or returns `false` if anything has happened.
     pub fn publish(&mut self, replica: &Replica<u64>, now: Instant) -> bool {
         let timeline = &replica.timeline;
-        // Clients come on other threads, whatever the loop does.
+        // Check the clients' writes too, which arrive on other threads even if the loop does not
+        // run.
         let has_writes = replica
             .writes
             .get()

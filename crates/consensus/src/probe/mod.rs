@@ -1,5 +1,5 @@
-//! The probe for any consensus loop. A [`Probe`] starts a [`Node`], whose calls publish plain words, and
-//! the [collector] sets the gauges from those.
+//! The probe for any consensus loop. A [`Probe`] starts a [`Node`], whose calls publish plain
+//! words, and the [collector] sets the gauges from those.
 
 mod accounting;
 mod collector;
@@ -45,29 +45,30 @@ impl Probe {
     }
 
     /// Declares that the loop calls [`Node::tick`] at least every two seconds, unless it has called
-    /// [`Node::idle`]. A loop that makes no call for 3 s is then stuck. Otherwise, it is stuck only if
-    /// work waits for it.
+    /// [`Node::idle`]. A loop that makes no call for 3 s is then stuck. Otherwise, it is stuck only
+    /// if work waits for it.
     pub fn always_ticks(mut self) -> Probe {
         self.always_ticks = true;
         self
     }
 
-    /// Makes a busy node cheaper, by estimating the ordinary values in its histograms from a sample. This
-    /// applies to all clones of the probe, and to the handles that it has returned.
+    /// Makes a busy node cheaper, by estimating the ordinary values in its histograms from a
+    /// sample. This applies to all clones of the probe, and to the handles that it has returned.
     ///
-    /// From about 300 operations of one kind per second on, the probe follows them fully only in
+    /// From about 300 operations of one kind per second on, the probe records them fully only in
     /// short windows at irregular intervals. The windows cover an eighth of the time at that rate,
-    /// and as little as 3 % at high rates. Between them, the probe still reads the clock, but only
-    /// counts an operation whose duration is ordinary, in a coarse bucket. Operations that end
-    /// within the same millisecond can count as one towards the rate.
+    /// and as little as 3 % at high rates. Between the windows, the probe still reads the clock,
+    /// but an operation of ordinary duration is only counted, in a coarse bucket. Operations that
+    /// end within the same millisecond can count as one towards the rate.
     ///
     /// - Counts, indexes, outcomes and operations in progress are exact in each snapshot. With
-    ///   openraft, the handles that count append-entries requests change only then.
+    ///   openraft, the handles that count append-entries requests are updated only when a snapshot
+    ///   is taken.
     /// - The count of a histogram is exact, but operations that end while a snapshot is taken can
     ///   appear only in the next. Two histograms can therefore be out of order.
-    /// - A slow operation is recorded exactly, and a slow write is listed with its stages. This
-    ///   applies from about a fifth above the highest recent 98th percentile on, and always beyond
-    ///   both 1 ms and four times the recent median.
+    /// - A slow operation is recorded exactly, and a slow write is listed with its stages. An
+    ///   operation is slow from about a fifth above the highest recent 98th percentile on, and
+    ///   always if it exceeds both 1 ms and four times the recent median.
     /// - Ordinary durations, their sums and batch sizes are rounded by up to 3.2 %. Their stages
     ///   are estimates, for which a second has as few as 30 windows.
     ///   `raft_estimated_observations_total` counts the estimated values.
@@ -80,15 +81,17 @@ impl Probe {
         self
     }
 
-    /// Declares that committed and acknowledged entries are in the log, even before their append is reported.
+    /// Declares that committed and acknowledged entries are in the log, even before their append is
+    /// reported.
     #[cfg(feature = "raft-base")]
     pub(crate) fn reports_appends_late(self) -> Probe {
         self.shared.state.lock().has_late_appends = true;
         self
     }
 
-    /// Returns the writer for the loop of the node `id`. The node counts as running until the writer
-    /// is dropped, or the probe starts another node. Within 20 ms of that, its calls cease to count.
+    /// Returns the writer for the loop of the node `id`. The node counts as running until the
+    /// writer is dropped, or the probe starts another node. In the second case, the old writer's
+    /// calls cease to count within 20 ms.
     ///
     /// If a panic drops the writer, the node counts as failed.
     pub fn start(&self, id: u64) -> Node {
@@ -97,14 +100,14 @@ impl Probe {
 
     /// Returns a handle that reports how the application answers its clients.
     ///
-    /// After [`unregister`](Self::unregister), it records nothing, so take that of the next probe.
-    /// Until then, the health report lists the node as unchecked.
+    /// After [`unregister`](Self::unregister), the handle records nothing, so get a new one from
+    /// the next probe. Until you do, the health report lists the node as unchecked.
     pub fn requests(&self) -> Requests {
         self.shared.replica.requests()
     }
 
-    /// Returns a handle that reports the writes of clients. From this call on, only those are counted
-    /// and timed, and [`Node::proposed`] times nothing.
+    /// Returns a handle that reports the writes of clients. From this call on, only those are
+    /// counted and timed, and [`Node::proposed`] times nothing.
     pub fn writes(&self) -> Writes {
         self.shared.replica.writes()
     }
@@ -115,7 +118,8 @@ impl Probe {
     }
 
     /// Returns the metric handles, for events that have no call, such as snapshots taken. In
-    /// [`Groups`](crate::consensus::Groups), they are those that the groups share, and their gauges are not exported.
+    /// [`Groups`](crate::consensus::Groups), they are those that the groups share, and their gauges
+    /// are not exported.
     #[inline]
     pub fn metrics(&self) -> &RaftMetrics {
         &self.shared.replica.registration.series.raft

@@ -1,7 +1,7 @@
 //! The writer that a consensus loop calls.
 //!
-//! Its clock, its ticks and what holds it up come first. The role and the membership, the peers, the log
-//! and the entries follow, each with its part of the [`Node`]'s state.
+//! The file begins with the [`Node`]'s clock, its ticks and what holds it up. Sections on the role
+//! and the membership, the peers, the log and the entries follow, each with its part of the state.
 
 use super::accounting::{Blocker, LoopTime};
 use super::collector::{Running, Shared, State};
@@ -29,7 +29,8 @@ use tachometer_engine::{Operation, Registry, Stamp};
 /// A call that may read the log is taken to have waited for it if it takes this long.
 const MIN_LOG_WAIT_NS: u64 = MS;
 
-/// Whether the calls share a reading of the clock.
+/// Whether calls share one reading of the clock. With `EACH`, every call reads it. Within
+/// [`Node::together`], the state is `UNREAD` until the first call has read it, and then `READ`.
 #[derive(Clone, Copy, PartialEq)]
 struct Reading(u8);
 
@@ -47,11 +48,12 @@ pub(crate) enum Leaderless {
     Electing,
     /// Its election has failed, and it keeps asking for votes.
     Campaigning,
-    /// No leader has been elected, and it is no voter.
+    /// Its election has failed, and it cannot campaign because it is no voter.
     Waiting,
 }
 
-/// Tells a [`Probe`](super::Probe) what happens in the loop of one node. Created by [`Probe::start`](super::Probe::start).
+/// Tells a [`Probe`](super::Probe) what happens in the loop of one node. Created by
+/// [`Probe::start`](super::Probe::start).
 ///
 /// Log indexes start at 1, and an index of 0 means that there is no such entry. The node counts as
 /// stopped when this is dropped.
@@ -142,7 +144,7 @@ impl Node {
         }
     }
 
-    /// The part of a tick that never locks, which is all that a node without peers needs.
+    /// The part of a tick that never locks. A node without peers needs no more than this.
     #[inline]
     pub(crate) fn show_tick(&mut self) -> Instant {
         self.on_event();
@@ -155,8 +157,8 @@ impl Node {
     }
 
     /// Reports that the group is idle, and that the loop stops ticking until it has work. An idle
-    /// group fires no alert. Once this has been called, a loop that stops otherwise is stuck, as with
-    /// [`Probe::always_ticks`](super::Probe::always_ticks).
+    /// group fires no alert. Once this has been called, a loop that stops otherwise is stuck, as
+    /// with [`Probe::always_ticks`](super::Probe::always_ticks).
     pub fn idle(&mut self) {
         self.always_ticks = true;
         self.timeline.words.is_idle.store(true, Relaxed);
@@ -183,10 +185,11 @@ impl Node {
         self.timeline.turn.set(0, None);
     }
 
-    /// Reports a call into the library, until the result is dropped. A call that hangs shows like a turn.
+    /// Reports a call into the consensus library, which lasts until the result is dropped. A call
+    /// that hangs is reported like a turn that hangs.
     ///
-    /// This reads the clock only if the call `may_read_log`. If it then takes over 1 ms, the writes that
-    /// it delays have waited for the log.
+    /// This reads the clock only if `may_read_log` is set. If such a call takes over 1 ms, the
+    /// writes that it delays count as having waited for the log.
     #[inline(always)]
     #[must_use = "the call ends when this is dropped"]
     pub fn call(&mut self, may_read_log: bool) -> impl Sized + '_ {
@@ -213,8 +216,8 @@ impl Node {
         self.time.on_busy_since(began);
     }
 
-    /// Returns this node for calls that report things that happen at the same time. They read the clock
-    /// at most once, so none of them may end what another one begins.
+    /// Returns this node for calls that report things that happen at the same time. They read the
+    /// clock at most once, so none of them may end what another one begins.
     #[inline(always)]
     #[must_use = "only calls through the result share a reading of the clock"]
     pub fn together(&mut self) -> impl DerefMut<Target = Node> + '_ {
@@ -251,15 +254,16 @@ impl Node {
         self.time.check(now, paused(now - self.time.now()), &self.timeline.watchdog);
     }
 
-    /// Moves a node that has a successor to a probe of its own, which nothing exports.
+    /// Moves this node to a private probe that nothing exports, because its probe has started a
+    /// newer node.
     fn detach(&mut self) {
         let (shared, _) =
             Shared::register(&Registry::new()).expect("a new registry has no conflicts");
         *self = Node::start(shared, self.cluster.id, false);
     }
 
-    /// Called when the loop handles a message, a tick or a proposal. Any append or apply in progress
-    /// is therefore on another thread.
+    /// Called when the loop handles a message, a tick or a proposal. Any append or apply in
+    /// progress is therefore on another thread.
     #[inline(always)]
     fn on_event(&mut self) {
         if self.time.blocker() != Blocker::None {
@@ -280,7 +284,8 @@ impl Node {
         self.timeline.words.is_blocked.store(false, Relaxed);
     }
 
-    /// Ends the block, whose work may go on in the background.
+    /// Ends the loop's current block. The append or apply that caused it may go on in the
+    /// background.
     #[inline(never)]
     fn resume(&mut self) {
         match self.time.blocker() {
@@ -350,7 +355,7 @@ impl Drop for Node {
     }
 }
 
-// The role and the membership, and the elections and changes that they imply.
+// Section: the role and the membership, and the elections and changes that they imply.
 
 /// What a node does in its term.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -379,7 +384,7 @@ struct ClusterState {
     accepts_proposals: bool,
     /// After how many ticks without a response a peer is down, if ticks decide that.
     peer_timeout: Option<u64>,
-    /// Whether the loop has run unseen, and has not reported a tick yet.
+    /// Whether the loop has run without the probe's calls, and has not reported a tick yet.
     is_bypassed: bool,
     /// Whether the next tick has to call [`Node::publish_cluster_state`].
     is_stale: bool,
@@ -415,7 +420,8 @@ impl ClusterState {
 
 impl Node {
     /// Reports the node's term, or its view or ballot, and its role. This is cheap if neither has
-    /// changed, so it can be called in every turn. The probe's first term is not counted as a change.
+    /// changed, so it can be called in every turn. The probe's first term is not counted as a
+    /// change.
     #[inline]
     pub fn set_role(&mut self, term: u64, role: Role) {
         if self.cluster.role != Some((term, role)) {
@@ -441,7 +447,8 @@ impl Node {
             words.is_idle.store(false, Relaxed);
             self.update_status(state);
         });
-        // Another leader may replace the entries of an earlier leadership.
+        // Stop timing the writes of an earlier leadership, because another leader may replace their
+        // entries.
         self.entries.abandon_writes();
     }
 
@@ -450,7 +457,7 @@ impl Node {
         if !replica.knows_a_term() {
             replica.restore_term(term, None);
         }
-        // A sole voter wins before it can be seen as a candidate.
+        // Count a campaign for a sole voter too, which wins before it can be seen as a candidate.
         let is_sole_voter = cluster.voter_sets == [BTreeSet::from([cluster.id])];
         if role == Role::Candidate || self.is_leader && is_sole_voter {
             replica.on_candidate(term);
@@ -462,8 +469,9 @@ impl Node {
         }
     }
 
-    /// Reports the members of the group, this node among them. `voters` has one set, or two during a
-    /// joint change: first the outgoing, then the incoming. Each call after the first counts the changes.
+    /// Reports the members of the group, this node among them. `voters` has one set, or two during
+    /// a joint change: first the outgoing, then the incoming. Each call after the first counts the
+    /// changes.
     pub fn set_members(&mut self, voters: &[&[u64]], learners: &[u64]) {
         let before = self.cluster.roles.take();
         self.restore_members(voters, learners);
@@ -472,8 +480,8 @@ impl Node {
         }
     }
 
-    /// Like [`set_members`](Self::set_members), but counts no change. Use it while the node replays its
-    /// log after a restart.
+    /// Like [`set_members`](Self::set_members), but counts no change. Use it while the node replays
+    /// its log after a restart.
     pub fn restore_members(&mut self, voters: &[&[u64]], learners: &[u64]) {
         let sets = voters.iter().filter(|ids| !ids.is_empty());
         self.cluster.voter_sets = sets.map(|ids| ids.iter().copied().collect()).collect();
@@ -503,8 +511,8 @@ impl Node {
         self.publish_cluster_state();
     }
 
-    /// Reports that the loop has run unseen. So may the responses of its peers, which therefore do not count
-    /// as down until it reports a tick.
+    /// Reports that the loop has run without the probe's calls. The responses of its peers may have
+    /// been missed too, so no peer counts as down until the loop reports a tick.
     #[cfg(feature = "raft-base")]
     pub(crate) fn bypassed(&mut self) {
         if !std::mem::replace(&mut self.cluster.is_bypassed, true) {
@@ -514,7 +522,8 @@ impl Node {
 
     /// Reports what the node does until it has a leader.
     ///
-    /// Only one of many groups is excused by an election. With a single group, the whole service is down meanwhile.
+    /// An ordinary election excuses the lack of a quorum only for one of many groups. With a single
+    /// group, the whole service is down during the election.
     #[cfg(feature = "raft-base")]
     pub(crate) fn set_leaderless(&mut self, state: Leaderless) {
         let replica = &self.shared.replica;
@@ -527,9 +536,12 @@ impl Node {
         self.timeline.on_changed();
     }
 
-    /// Reports that the node `id` has been removed, or `has_campaigned` although it is no member. A leader among
-    /// many groups counts its group as served for that node too, for this many `ticks`. So does this node, while
-    /// its leader is among the `unasked`.
+    /// Reports a former member `id`: one that has just been removed or, if `has_campaigned`, one
+    /// that asks for votes although it is no member.
+    ///
+    /// This matters only among many groups. For this many `ticks`, a leader counts its group as
+    /// served for that node too. A follower does so instead while its leader is among the
+    /// `unasked`, the members that the former member does not know.
     #[cfg(feature = "raft-base")]
     #[cold]
     pub(crate) fn note_former_member(
@@ -552,7 +564,8 @@ impl Node {
             let requests =
                 earlier.map_or(0, |it| it.requests).saturating_add(has_campaigned.into());
             let unasked = unasked.iter().map(|id| id.to_string().into()).collect();
-            // The one that is forgotten counts as unserved, so it pages.
+            // At the limit, forget the oldest former member. It then counts as unserved and pages,
+            // so the limit hides no outage.
             if all.len() == MAX_UNLISTED {
                 all.remove(0);
             }
@@ -570,8 +583,8 @@ impl Node {
         }
     }
 
-    /// Updates the peers and the gauges. A quorum can be lost and found between two snapshots, so this
-    /// does not wait for the collector.
+    /// Updates the peers and the gauges. A quorum can be lost and found between two snapshots, so
+    /// this does not wait for the collector.
     #[cold]
     fn publish_cluster_state(&mut self) {
         self.update_peers();
@@ -599,7 +612,8 @@ impl Node {
         let cluster = &self.cluster;
         let (id, leader) = (cluster.id, cluster.leader());
         let roles = cluster.roles.clone().unwrap_or_default();
-        // A node without a role must not look like one without a leader.
+        // Leave the status alone until the loop has reported a role, so that the node does not look
+        // as if it had lost its leader.
         if let (Some(running), Some((term, role))) = (&mut state.running, cluster.role) {
             let status = &mut running.status;
             status.state = match role {
@@ -619,7 +633,7 @@ impl Node {
     }
 }
 
-// Requests to peers, and their responses.
+// Section: requests to peers, and their responses.
 
 /// A request that was sent to a peer. Created by [`Node::sent`].
 #[derive(Clone, Copy, Debug)]
@@ -630,7 +644,8 @@ pub struct Request {
 }
 
 impl Request {
-    /// Returns a request that is counted but not timed, such as one that a response may not belong to.
+    /// Returns a request that is counted but not timed, such as one that a response may not belong
+    /// to.
     #[inline]
     pub fn untimed(rpc: Rpc) -> Request {
         Request { rpc, sent_at: Instant::ZERO }
@@ -640,7 +655,7 @@ impl Request {
 struct PeerState {
     id: u64,
     link: Arc<Link>,
-    /// The tick of the last response.
+    /// The node's tick count at the peer's last response.
     answered_tick: u64,
     /// Keeps the series registered.
     member: Arc<Member>,
@@ -684,8 +699,8 @@ impl Node {
         Request { rpc, sent_at }
     }
 
-    /// Reports a response of `peer`, which shows that it is up. With the `request` that it belongs to,
-    /// that request is also counted as successful, and timed.
+    /// Reports a response of `peer`, which shows that it is up. With the `request` that it belongs
+    /// to, that request is also counted as successful, and timed.
     #[inline(always)]
     pub fn answered(&mut self, peer: u64, request: Option<Request>) {
         self.on_response(peer, request, 0);
@@ -744,8 +759,8 @@ impl Node {
         }
     }
 
-    /// Reports entries or a heartbeat from `leader`, which need not be a known member yet. Of the senders
-    /// that are not, only the latest 16 keep their series.
+    /// Reports entries or a heartbeat from `leader`, which need not be a known member yet. Of the
+    /// senders that are not, only the latest 16 keep their series.
     #[inline(always)]
     pub fn received(&mut self, leader: u64) {
         self.on_event();
@@ -758,7 +773,8 @@ impl Node {
     #[cold]
     fn add_sender(&mut self, id: u64) {
         if id != self.cluster.id {
-            // The next tick would forget the earlier senders, but a loop need not tick.
+            // At the limit, forget the earlier senders now. The next tick would do that, but a loop
+            // need not tick.
             if self.peers.iter().filter(|peer| !self.cluster.lists(peer.id)).count() >= MAX_UNLISTED
             {
                 self.publish_cluster_state();
@@ -766,13 +782,15 @@ impl Node {
             let peer = PeerState::new(&self.shared.replica, id);
             peer.link.count(Traffic::Received, 1);
             self.peers.push(peer);
-            // The collector of an idle group looks only at the peers that it knows.
+            // Wake the collector. While the group is idle, it looks only at the peers that it
+            // already knows.
             self.with_state(|_| ());
             self.cluster.is_stale = true;
         }
     }
 
-    /// Marks the peers that have not answered for too many ticks. Returns `true` if there are new ones.
+    /// Marks the peers that have not answered for too many ticks. Returns `true` if there are new
+    /// ones.
     fn find_late_peers(&self) -> bool {
         let Some(timeout) = self.cluster.peer_timeout else { return false };
         let late = self.peers.iter().filter(|peer| {
@@ -782,8 +800,9 @@ impl Node {
     }
 }
 
-/// Counts the response to a vote, to an untimed request, or to one that was open while the loop was
-/// stalled. What remains of such a round trip says nothing about the link.
+/// Counts the response to a vote, to an untimed request, or to a request that was open while the
+/// loop was stalled. Its duration is not used as the link's round trip, because what is left after
+/// subtracting a stall says nothing about the link.
 #[cold]
 #[inline(never)]
 fn count_rare_response(
@@ -801,15 +820,17 @@ fn count_rare_response(
     }
 }
 
-// The log: its appends, its snapshots and its purges.
+// Section: the log, with its appends, its snapshots and its purges.
 
-/// How often a tick saves the times of the recent appends, of which only a second is kept otherwise.
+/// How often a tick moves the times of the recent appends into the history. The rings that hold
+/// them until then cover only a second.
 const KEEP_INTERVAL_NS: u64 = 500 * MS;
 
 #[derive(Default)]
 #[repr(C)]
 struct Log {
-    /// The index after the last entry that has been passed to the log, or 0 before the log is known.
+    /// The index after the last entry that has been passed to the log, or 0 before the log is
+    /// known.
     appended_end: u64,
     appends: Queue<Append>,
     /// The ID, the last index and the operation of each snapshot that is being installed.
@@ -831,8 +852,9 @@ struct Append {
 }
 
 impl Node {
-    /// Reports the entries in the log, and the last one that is `durable`. Call it at the start, and
-    /// after a purge. Appends up to `durable` that are still in progress end without being timed.
+    /// Reports the entries in the log, and the last one that is `durable`. Call it at the start,
+    /// and after a purge. Appends up to `durable` that are still in progress end without being
+    /// timed.
     #[inline]
     pub fn set_log(&mut self, entries: Range<u64>, durable: u64) {
         self.timeline.words.log_end.set(entries.end);
@@ -891,8 +913,9 @@ impl Node {
         }
     }
 
-    /// Reports that the loop begins to write the entries at `indexes` to its log, and that they have
-    /// `bytes` in all, or 0 if that is unknown. They replace any entries from their first index on.
+    /// Reports that the loop begins to write the entries at `indexes` to its log, and that they
+    /// have `bytes` in all, or 0 if that is unknown. They replace any entries from their first
+    /// index on.
     ///
     /// If one sync writes the entries of many groups, call this on each of their nodes before the
     /// write. After the sync, call [`append_ended`](Self::append_ended) on all of them before you
@@ -1008,9 +1031,9 @@ impl Node {
         self.shared.replica.append_history.lock().truncate(end);
     }
 
-    /// Reports that the loop begins to install a snapshot, which replaces the log and is followed by the
-    /// entries at `indexes`. Those may be none, but `indexes` starts after the snapshot's last index.
-    /// It ends like an append, and may take much longer before it counts as stalled.
+    /// Reports that the loop begins to install a snapshot, which replaces the log and is followed
+    /// by the entries at `indexes`. Those may be none, but `indexes` starts after the snapshot's
+    /// last index. It ends like an append, and may take much longer before it counts as stalled.
     #[cold]
     pub fn install_began(&mut self, indexes: Range<u64>, bytes: u64) {
         self.resume();
@@ -1031,8 +1054,9 @@ impl Node {
         self.block(Blocker::Log, now);
     }
 
-    /// Reports that the loop goes on, while the append that it has begun continues in the background.
-    /// End it with [`appends_ended`](Self::appends_ended) and this `id`, which must rise.
+    /// Reports that the loop goes on, while the append that it has begun continues in the
+    /// background. End it with [`appends_ended`](Self::appends_ended) and this `id`, which must
+    /// rise.
     #[inline]
     pub fn append_continues(&mut self, id: u64) {
         if matches!(self.time.blocker(), Blocker::Log | Blocker::LogOrApply) {
@@ -1112,7 +1136,8 @@ impl Node {
     }
 }
 
-/// This is out of line, because only a leader needs its registers.
+/// Marks an append in the timeline. This is not inlined, so that a follower's append does not pay
+/// for the registers that it needs.
 #[inline(never)]
 fn mark_append(
     log: &mut LogWriter,
@@ -1124,10 +1149,10 @@ fn mark_append(
     log.on_appended(timeline, indexes, began, timeline.moment(now))
 }
 
-// Entries are proposed, committed and applied.
+// Section: proposing, committing and applying entries.
 
-/// The length of each queue at which further work is no longer timed on its own. It bounds memory even
-/// if the application never reports that work as done.
+/// The length of each queue at which further work is no longer timed on its own. It bounds memory
+/// even if the application never reports that work as done.
 const MAX_QUEUED: usize = 16_384;
 
 /// Proposals that are this close together are timed as one.
@@ -1143,7 +1168,7 @@ struct Entries {
     applies: Queue<(u64, Instant)>,
     /// The proposals that are not applied yet.
     proposals: VecDeque<Proposal>,
-    /// The time of the first proposal that is not in an append yet.
+    /// The time of the oldest proposal that has not been appended yet.
     unappended_since: Option<Instant>,
     log: LogWriter,
 }
@@ -1170,15 +1195,16 @@ impl Node {
         self.with_state(|state| _ = state.counted_commit.get_or_insert(index));
     }
 
-    /// Reports that the leader has accepted a proposal for each of `indexes`, whose requests had already
-    /// `waited`. Each is timed as a write until it is applied, but not counted. To count writes, and to
-    /// see those that fail, use [`Probe::writes`](crate::consensus::Probe::writes).
+    /// Reports that the leader has accepted a proposal for each of `indexes`, whose requests had
+    /// already `waited`. Each is timed as a write until it is applied, but not counted. To count
+    /// writes, and to see those that fail, use [`Probe::writes`](crate::consensus::Probe::writes).
     #[inline(always)]
     pub fn proposed(&mut self, indexes: Range<u64>, waited: Duration) {
         let at = self.now();
         self.on_event();
         if indexes.end > self.log.appended_end {
-            // If the loop stops, no append will show that a write is waiting.
+            // Extend the log's end at once. If the loop stops now, no append will show that a write
+            // is waiting.
             self.timeline.words.log_end.set(indexes.end);
             self.entries.unappended_since.get_or_insert(at);
         }
@@ -1231,8 +1257,8 @@ impl Node {
         }
     }
 
-    /// Reports that the loop begins to apply the entries at `indexes`, or passes them to another thread
-    /// that does.
+    /// Reports that the loop begins to apply the entries at `indexes`, or passes them to another
+    /// thread that does.
     #[inline]
     pub fn apply_began(&mut self, indexes: Range<u64>) {
         if indexes.is_empty() {
@@ -1260,7 +1286,8 @@ impl Node {
 
     #[inline(always)]
     fn push_apply(&mut self, last_index: u64, started: Instant, now: Instant) {
-        // The end of this apply must not look like a repeated report, as that of index 0 would.
+        // If the apply ends at the index that is already recorded, such as 0, lower that.
+        // `apply_ended` would otherwise ignore the end as a repeated report.
         if last_index == self.entries.applied {
             self.entries.applied = last_index.wrapping_sub(1);
         }
@@ -1291,8 +1318,8 @@ impl Node {
         }
     }
 
-    /// Reports the last applied index without timing anything, as at the start. Applies and writes up
-    /// to it that are still in progress end.
+    /// Reports the last applied index without timing anything, as at the start. Applies and writes
+    /// up to it that are still in progress end.
     #[inline(always)]
     pub fn set_applied(&mut self, index: u64) {
         if index != self.entries.applied {
@@ -1371,7 +1398,8 @@ impl Node {
             }
             let end = indexes.end.min(part_end);
             if is_timed {
-                // An entry has no times of its own if the marks were full.
+                // If the timeline's rings were full, the entry has no marks, and its stages are
+                // unknown.
                 let timing = part.proposed(*at, *log).unwrap_or_else(|| Timing::unknown(*at, now));
                 let timing = recorder.since(*arrived, timing);
                 if !IS_SAMPLED || timing.must_record(&timeline.sampling, end - indexes.start, now) {

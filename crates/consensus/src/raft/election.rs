@@ -1,24 +1,26 @@
 //! Decides whether a node without a leader is only in an ordinary election, by its own timeouts.
 //!
-//! Among thousands of groups, the loss of one node makes some elections take several rounds. They are ordinary for
-//! as long as a majority answers. A node that gets no answer has to wait for one more round before that means
-//! anything, because its peers ignore votes until they have missed the leader too.
+//! Among thousands of groups, the loss of one node makes some elections take several rounds. An
+//! election is ordinary for as long as a majority answers. A node that gets no answer waits for one
+//! more round before its election counts as failed, because its peers ignore requests for votes
+//! until they have missed the leader too.
 
 use crate::probe::Leaderless;
 use raft::{Raft, StateRole, Storage};
 
 /// The longest round, in election timeouts. By default, `raft` draws each from one to two.
 pub(super) const LONGEST_ROUND: u64 = 2;
-/// The rounds after which even a majority that answers is taken to be unable to elect a leader.
+/// An election has failed after this many rounds, even if a majority keeps answering.
 const MAX_ROUNDS: u64 = 4;
 
-/// The time since a node last had a leader.
+/// The state of a node since it last had a leader.
 #[derive(Default)]
 pub(super) struct Election {
     ticks: u64,
     /// The ticks for which it has campaigned since a majority last answered.
     unanswered_ticks: u64,
-    /// Whether it has ceased to be ordinary, which only a leader undoes.
+    /// Whether the election is no longer an ordinary one. This is reset only when the node has a
+    /// leader again.
     has_failed: bool,
     /// What the probe has been told.
     reported: Option<Leaderless>,
@@ -35,7 +37,8 @@ impl Election {
     pub fn on_tick<T: Storage>(&mut self, raft: &Raft<T>) -> Option<Leaderless> {
         if !self.has_failed {
             let answered = raft.prs().votes().keys().copied().collect();
-            // A follower has not asked yet, has voted for another node, or was turned down by a majority.
+            // A follower never counts as unanswered: it has not asked yet, has voted for another
+            // node, or was turned down by a majority.
             let is_unanswered =
                 raft.state != StateRole::Follower && !raft.prs().has_quorum(&answered);
             self.ticks += 1;

@@ -31,9 +31,10 @@
 //! | [`ProbedNode::snapshot_created`] | That the application has taken a snapshot |
 //!
 //! A call bypasses the wrapper if it uses the `raft` field, as in `node.raft.step(message)`, or a
-//! `&mut RawNode`. Such a call is not recorded, but the gauges show its effects after the next tick.
-//! If your own node type derefs to `RawNode`, all calls do that, so make [`ProbedNode`] its target. Until
-//! then, the probe sees only the role, the members and the indexes, and health lists the node as unchecked.
+//! `&mut RawNode`. Such a call is not recorded, but the gauges show its effects after the next
+//! tick. If your own node type derefs to `RawNode`, all calls do that, so make [`ProbedNode`] its
+//! target. Until then, the probe sees only the role, the members and the indexes, and health lists
+//! the node as unchecked.
 //!
 //! # Outcomes
 //!
@@ -49,20 +50,20 @@
 //! - A read begins with `read_index`, and succeeds when its index is applied. It fails after the
 //!   proposal timeout.
 //!
-//! The leader times each proposal by [stage](tachometer_catalogue::raft::WriteStage), until its entry
-//! is applied.
+//! The leader times each proposal by [stage](tachometer_catalogue::raft::WriteStage), until its
+//! entry is applied.
 //!
 //! # Appends and applies
 //!
 //! An append or an apply is in progress until the application reports it as done, and
-//! [`RaftOperationMetrics`](tachometer_catalogue::raft::RaftOperationMetrics) shows if it hangs. Call
-//! `advance_apply` or `advance_apply_to` after applying the entries of a `LightReady`. Otherwise, those
-//! entries count as a stalled apply. If a method of the wrapper hangs, for example while `raft` reads
-//! the storage, the call counts as a stalled `ready` operation.
+//! [`RaftOperationMetrics`](tachometer_catalogue::raft::RaftOperationMetrics) shows if it hangs.
+//! Call `advance_apply` or `advance_apply_to` after applying the entries of a `LightReady`.
+//! Otherwise, those entries count as a stalled apply. If a method of the wrapper hangs, for example
+//! while `raft` reads the storage, the call counts as a stalled `ready` operation.
 //!
-//! For a `Ready` with both new and committed entries, `advance_append` and `advance_append_async` end
-//! the append and begin the apply. `advance` ends both at once. Unless the loop marks where it does
-//! which, that time counts for both, or for neither if it is over 50 ms.
+//! For a `Ready` with both new and committed entries, `advance_append` and `advance_append_async`
+//! end the append and begin the apply. `advance` ends both at once. Unless the loop marks where it
+//! does which, that time counts for both, or for neither if it is over 50 ms.
 //!
 //! A loop that applies entries before `advance_append` must therefore call
 //! [`ProbedNode::appending`] and [`ProbedNode::applying`].

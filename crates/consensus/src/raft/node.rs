@@ -11,7 +11,8 @@ use std::ops::{Deref, DerefMut};
 use std::time::Duration;
 use tachometer_catalogue::raft::SnapshotTrigger;
 
-/// Reports `$call` to the probe. This is a macro, because a closure would copy a `Message` or a `Ready`.
+/// Reports `$call` to the probe. This is a macro, because a closure would copy a `Message` or a
+/// `Ready`.
 macro_rules! call {
     ($probe:expr, $may_read_log:expr, $call:expr) => {{
         let _call = $probe.call($may_read_log);
@@ -80,8 +81,8 @@ impl<T: Storage> ProbedNode<T> {
         self.track_proposal(1, Duration::ZERO, |node| node.propose(context, data))
     }
 
-    /// Like [`propose`](Self::propose), for a request that has already `waited` in a queue. That time
-    /// counts towards its write latency. `RawNode` does not have this method.
+    /// Like [`propose`](Self::propose), for a request that has already `waited` in a queue. That
+    /// time counts towards its write latency. `RawNode` does not have this method.
     pub fn propose_after(
         &mut self,
         waited: Duration,
@@ -156,8 +157,8 @@ impl<T: Storage> ProbedNode<T> {
     }
 
     /// Marks that the loop now writes the entries and the state of its `Ready` to the log, until it
-    /// calls [`applying`](Self::applying) or an `advance` method. `RawNode` has neither of the two. They
-    /// take effect once both have been called.
+    /// calls [`applying`](Self::applying) or an `advance` method. `RawNode` has neither of the two.
+    /// They take effect once both have been called.
     pub fn appending(&mut self) {
         self.observer.work.mark_append(&mut self.probe.together());
     }

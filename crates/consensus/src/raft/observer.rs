@@ -31,7 +31,7 @@ pub(super) struct Observer {
     handed_index: u64,
     /// The number of ticks since the observer was created.
     tick: u64,
-    /// The membership changes up to this index are only replayed.
+    /// The membership changes up to this index are replayed from the log, and are not counted.
     replayed_index: u64,
     peers: Vec<Peer>,
     pub work: Work,
@@ -154,8 +154,8 @@ impl Observer {
         self.members.0 = log.applied;
     }
 
-    /// Called before the application gets the `&mut RawNode`. If even its ticks take that way, there is no
-    /// other occasion to report what bypassed the wrapper.
+    /// Called before the application gets the `&mut RawNode`. Normally the next tick reports what
+    /// bypassed the wrapper. If no tick has come through the wrapper either, it is reported here.
     #[inline(always)]
     pub fn on_borrowed<T: Storage>(&mut self, node: &mut Node, raft: &Raft<T>) {
         if self.tick == 0 {
@@ -238,7 +238,8 @@ impl Observer {
 
     #[cold]
     fn report_members<T: Storage>(&mut self, node: &mut Node, raft: &Raft<T>, is_replayed: bool) {
-        // A node that starts, also without any members, has seen nobody join.
+        // Note the index after which the new peers joined. A node that is starting, or had no
+        // members yet, has not seen anybody join.
         let joined_after = (!self.members.1.voters.is_empty()).then_some(self.members.0);
         self.members.1 = raft.prs().conf().to_conf_state();
         let members = &self.members.1;
@@ -263,8 +264,8 @@ impl Observer {
         self.report_changes(node, raft);
     }
 
-    /// Called after `raft` has accepted or refused a proposal of `entries`, before which its log ended
-    /// at `end`. A follower only forwards proposals, so its log does not grow.
+    /// Called after `raft` has accepted or refused a proposal of `entries`, before which its log
+    /// ended at `end`. A follower only forwards proposals, so its log does not grow.
     #[inline(always)]
     pub fn on_proposal<T: Storage>(
         &mut self,
@@ -298,8 +299,8 @@ impl Observer {
         raft.raft_log.committed > self.handed_index
     }
 
-    /// Called before `advance`, or before `advance_append` if `is_apart` is set. Returns `true` if `raft`
-    /// may then read committed entries.
+    /// Called before `advance`, or before `advance_append` if `is_apart` is set. Returns `true` if
+    /// `raft` may read committed entries in that call.
     #[inline(always)]
     pub fn on_advance<T: Storage>(
         &mut self,
@@ -311,7 +312,8 @@ impl Observer {
         if !is_apart {
             self.on_applied(node, self.handed_index.max(raft.raft_log.applied), false);
         }
-        // Without peers, persisting an entry is enough to commit it.
+        // Without peers, persisting an entry is enough to commit it, so `advance` may then read
+        // that entry too.
         self.has_entries_to_read(raft) || self.peers.is_empty()
     }
 
@@ -383,12 +385,14 @@ impl Observer {
     }
 }
 
-/// `raft` drops proposals while a leader hands over, and once it has been removed from its group.
+/// Reports whether the node accepts proposals. `raft` drops them while a leader hands over, and
+/// once it has been removed from its group.
 fn report_accepting<T: Storage>(node: &mut Node, raft: &Raft<T>) {
     node.set_accepting(raft.lead_transferee.is_none() && raft.prs().get(raft.id).is_some());
 }
 
-/// Returns the ticks within which a replica that has not heard of its removal asks for votes, with time to spare.
+/// Returns for how many ticks a former member is remembered. A replica that has not heard of its
+/// removal asks for votes again within that time, with an election timeout to spare.
 fn ticks_to_remember<T: Storage>(raft: &Raft<T>) -> u64 {
     (LONGEST_ROUND + 1) * raft.election_timeout() as u64
 }
@@ -401,7 +405,7 @@ impl Drop for Observer {
     }
 }
 
-// The messages that the node sends and receives.
+// Section: the messages that the node sends and receives.
 
 /// Another member of the group.
 struct Peer {
@@ -426,7 +430,8 @@ impl Peer {
         }
     }
 
-    /// Reports a request of this kind and key, which follows the entry at `index`.
+    /// Reports a request to this peer. `key` is its message type and the value that its response
+    /// will echo, and `index` is the log index before its first entry.
     #[inline(always)]
     fn on_sent(
         &mut self,
@@ -455,11 +460,13 @@ impl Observer {
     ) -> bool {
         let kind = message.get_msg_type();
         if kind == MessageType::MsgAppend && message.term >= raft.term {
-            // A node that has just joined hears from its leader before it learns the membership.
+            // Report the sender even if it is not a known peer. A node that has just joined hears
+            // from its leader before it learns the membership.
             node.received(message.from);
             return false;
         }
-        // This is the usual message on a leader. It needs no search if it answers the oldest request.
+        // This is the usual message on a leader. It needs no search if it answers the oldest
+        // request.
         let is_acceptance =
             kind == MessageType::MsgAppendResponse && !message.reject && message.term == raft.term;
         if is_acceptance
@@ -471,8 +478,11 @@ impl Observer {
         self.on_other_message(node, raft, &Header::of(message))
     }
 
-    /// Returns the peers that a former member, whose log ends at `last_index`, cannot know. So that only one voter
-    /// stands in for such a leader, the result is empty if a voter with a lower ID may be asked too.
+    /// Returns the peers that joined after a former member's log ends at `last_index`, and that it
+    /// therefore cannot ask for votes.
+    ///
+    /// If one of them leads, a voter that is asked counts the former member instead. Only one voter
+    /// may do so, so the result is empty if a voter with a lower ID may be asked too.
     #[cold]
     fn unasked<T: Storage>(&self, raft: &Raft<T>, last_index: u64) -> Vec<u64> {
         let mut unasked = Vec::new();
@@ -486,7 +496,8 @@ impl Observer {
         unasked
     }
 
-    /// Returns the index of the last entry that was sent to the peer, if it has accepted its oldest append.
+    /// If the append that ends at `index` is the oldest pending request to the peer `from`, reports
+    /// it as accepted, and returns the index of the last entry that was sent to that peer.
     #[inline(always)]
     fn on_next_append_accepted(&mut self, node: &mut Node, from: u64, index: u64) -> Option<u64> {
         let peer = self.peers.iter_mut().find(|peer| peer.id == from)?;
@@ -505,8 +516,8 @@ impl Observer {
         let Header { kind, from, term, index, reject, .. } = *message;
         let peer = self.peers.iter_mut().find(|peer| peer.id == from);
         match (kind, peer) {
-            // Only a response proves that a peer is reachable. One that cannot receive anything still
-            // sends requests, such as vote requests.
+            // Only a response proves that a peer is reachable. One that cannot receive anything
+            // still sends requests, such as vote requests.
             (
                 MsgAppendResponse
                 | MsgHeartbeatResponse
@@ -623,7 +634,8 @@ impl Observer {
         if !is_ok {
             return node.failed(id, Rpc::InstallSnapshot, RpcError::Other);
         }
-        // The transport reports this, so it is not a response of the peer.
+        // Count the success without `Node::answered`. The transport reports it, so it does not
+        // prove that the peer responds.
         let metrics = &self.timeline().series().raft;
         metrics.peer(&id.to_string()).requests(Rpc::InstallSnapshot).ok.inc();
         if let Some(sent_at) = sent_at {

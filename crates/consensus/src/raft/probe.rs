@@ -25,7 +25,8 @@ pub(super) struct Shared {
     /// Whether the application reports its writes, and its reads.
     pub(super) has_writes: AtomicBool,
     pub(super) has_reads: AtomicBool,
-    /// The membership changes up to this index have been applied before. `u64::MAX` until a node starts.
+    /// The membership changes up to this index have been applied before. `u64::MAX` until a node
+    /// starts.
     pub(super) replayed_index: AtomicU64,
 }
 
@@ -43,7 +44,8 @@ impl Probe {
         let (has_writes, has_reads) = Default::default();
         let shared =
             Arc::new(Shared { has_writes, has_reads, replayed_index: AtomicU64::new(u64::MAX) });
-        // A follower commits entries in `step`, before a `Ready` has them.
+        // Appends are reported late, because a follower commits entries in `step`, before a `Ready`
+        // contains them.
         let probe = consensus::Probe::register(registry)?.reports_appends_late();
         Ok(Probe { probe, shared, proposal_timeout: None })
     }
@@ -56,14 +58,14 @@ impl Probe {
     }
 
     /// Declares that the loop ticks at least every two seconds, unless it has called
-    /// [`ProbedNode::idle`](super::ProbedNode::idle). A loop that stops for 3 s is then stuck. Otherwise, it may be idle, and is
-    /// stuck only if work waits for it.
+    /// [`ProbedNode::idle`](super::ProbedNode::idle). A loop that stops for 3 s is then stuck.
+    /// Otherwise, it may be idle, and is stuck only if work waits for it.
     pub fn always_ticks(self) -> Probe {
         Probe { probe: self.probe.always_ticks(), ..self }
     }
 
-    /// Makes a busy node cheaper, by estimating the ordinary values in its histograms from a sample. See
-    /// [`consensus::Probe::sampled_timing`].
+    /// Makes a busy node cheaper, by estimating the ordinary values in its histograms from a
+    /// sample. See [`consensus::Probe::sampled_timing`].
     pub fn sampled_timing(self) -> Probe {
         Probe { probe: self.probe.sampled_timing(), ..self }
     }
@@ -73,15 +75,15 @@ impl Probe {
         self.probe.requests()
     }
 
-    /// Returns a handle that reports when the writes of clients arrive, and how they end. From this call
-    /// on, only those are counted and timed, and proposals are not.
+    /// Returns a handle that reports when the writes of clients arrive, and how they end. From this
+    /// call on, only those are counted and timed, and proposals are not.
     pub fn writes(&self) -> Writes {
         self.shared.has_writes.store(true, Relaxed);
         self.probe.writes()
     }
 
-    /// Returns a handle that reports linearizable reads. From this call on, only those are counted and
-    /// timed, and calls of `read_index` are not.
+    /// Returns a handle that reports linearizable reads. From this call on, only those are counted
+    /// and timed, and calls of `read_index` are not.
     pub fn reads(&self) -> Reads {
         self.shared.has_reads.store(true, Relaxed);
         self.probe.reads()

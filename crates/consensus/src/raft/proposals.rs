@@ -34,8 +34,9 @@ impl Proposals {
         }
     }
 
-    /// Counts the outcomes of the proposals up to the commit index. `term` is the node's current term,
-    /// and `term_of` returns that of the entry at an index, or `None` if that entry is not in the log.
+    /// Counts the outcomes of the proposals up to the commit index. `term` is the node's current
+    /// term, and `term_of` returns that of the entry at an index, or `None` if that entry is not in
+    /// the log.
     #[inline(always)]
     pub(super) fn count_outcomes(
         &mut self,

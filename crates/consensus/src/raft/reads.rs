@@ -12,9 +12,10 @@ const MAX_PENDING: usize = 1 << 17;
 /// The reads in progress, oldest first. A read that is dropped counts as an error.
 #[derive(Default)]
 pub(super) struct IndexReads {
-    /// Each has the hash of its context.
+    /// The reads that wait for a quorum. The `key` of each is the hash of its context.
     unconfirmed: VecDeque<Read>,
-    /// Each has the index that must be applied.
+    /// The reads that wait for the state machine. The `key` of each is the index that must be
+    /// applied.
     unapplied: VecDeque<Read>,
 }
 
@@ -37,7 +38,8 @@ impl IndexReads {
         push(&mut self.unconfirmed, Read { key: hash_of(context), tick, pending });
     }
 
-    /// `raft` confirms requests with the same context together, so one state can stand for several reads.
+    /// `raft` confirms requests with the same context together, so one state can stand for several
+    /// reads.
     pub fn on_confirmed(&mut self, states: &[ReadState]) {
         for state in states {
             let key = hash_of(&state.request_ctx);

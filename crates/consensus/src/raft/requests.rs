@@ -1,8 +1,9 @@
 //! Pairs the one-way messages between this node and one peer into requests and responses.
 //!
 //! Messages have no IDs, so a response is matched by the fields that it echoes from its request.
-//! Responses nearly always come in the order of their requests. Any other takes a search, which begins
-//! after the last request that was answered, because the earlier ones were probably lost.
+//! Responses nearly always come in the order of their requests. One that does not needs a search,
+//! which begins after the last request that was answered, because the earlier ones were probably
+//! lost.
 
 use crate::consensus::Request;
 use raft::eraftpb::{Message, MessageType};
@@ -22,15 +23,16 @@ const CAPACITY: usize = 16;
 pub(super) struct Requests {
     /// In the order of sending.
     pending: VecDeque<Pending>,
-    /// How many of `pending` were sent before the last request that was matched without guessing.
+    /// The number of `pending` requests that are older than the last one that was matched exactly.
+    /// They were probably lost.
     passed: usize,
 }
 
 #[derive(Clone, Copy)]
 struct Pending {
     kind: MessageType,
-    /// For an append, the index of its last entry. For a heartbeat, a hash of its context, which names
-    /// the read-index request that it confirms, if any.
+    /// For an append, the index of its last entry. For a heartbeat, a hash of its context, which
+    /// names the read-index request that it confirms, if any.
     key: u64,
     /// For an append, the log index just before its first entry.
     prev_log_index: u64,
@@ -39,8 +41,8 @@ struct Pending {
     request: Request,
 }
 
-/// The fields of a received message that the adapter needs. Copying them is cheaper than borrowing the
-/// message, which makes the compiler copy all of it.
+/// The fields of a received message that the adapter needs. Copying them is cheaper than borrowing
+/// the message, which makes the compiler copy all of it.
 #[derive(Clone, Copy)]
 pub(super) struct Header<'a> {
     pub kind: MessageType,
@@ -87,8 +89,8 @@ pub(super) fn hash_of(context: &[u8]) -> u64 {
 }
 
 impl Requests {
-    /// Adds a request of this `kind`, which has the `key` of [`Pending`]. Returns the kind of a request that
-    /// had to make room for it.
+    /// Adds a request of this `kind`, with the `key` that [`Pending`] describes. If the oldest
+    /// request is dropped to make room, returns its kind.
     #[inline(always)]
     pub fn on_sent(
         &mut self,
@@ -123,7 +125,8 @@ impl Requests {
         Some(request)
     }
 
-    /// Removes and returns the request that `response` belongs to. It is untimed if that is a guess.
+    /// Removes and returns the request that `response` belongs to. It is untimed if that is a
+    /// guess.
     pub fn on_response(&mut self, response: &Header<'_>) -> Option<Request> {
         let newest =
             |kind, key| self.pending.iter().rposition(|it| (it.kind, it.key) == (kind, key));
@@ -132,8 +135,8 @@ impl Requests {
                 Some(position) => (position, true),
                 None => (self.guess_append(response)?, false),
             },
-            // Heartbeats with an empty context are indistinguishable. The response is matched to the
-            // newest, so that an older one that was lost still times out.
+            // Heartbeats with an empty context are indistinguishable. The response is matched to
+            // the newest, so that an older one that was lost still times out.
             MessageType::MsgHeartbeatResponse => {
                 (newest(MessageType::MsgHeartbeat, hash_of(response.context))?, false)
             }
@@ -148,8 +151,8 @@ impl Requests {
         Some(pending.request)
     }
 
-    /// Returns the position of the append whose index `response` echoes. That is the index of its last
-    /// entry, or for a rejection the index before its first.
+    /// Returns the position of the append whose index `response` echoes. That is the index of its
+    /// last entry, or for a rejection the index before its first.
     fn find_append(&self, response: &Header<'_>) -> Option<usize> {
         if response.request_snapshot != raft::INVALID_INDEX {
             return None;
@@ -173,7 +176,8 @@ impl Requests {
         if response.request_snapshot != raft::INVALID_INDEX || response.index == 0 {
             return self.pending.iter().rposition(|it| it.rpc() == Rpc::AppendEntries);
         }
-        // Prefer the last append that ends before the commit index, and otherwise one that contains it.
+        // Prefer the last append that ends before the commit index, and otherwise one that contains
+        // it.
         let appends = self.pending.iter().enumerate().filter(|(_, it)| it.is_append());
         let earlier = appends.clone().filter(|(_, it)| it.key < response.index && !response.reject);
         let next = || {

@@ -1,14 +1,15 @@
 //! Decides which part of a `Ready` loop appends and which applies.
 //!
-//! If the application marks both, its marks decide. Otherwise, a `Ready` with one kind of work is timed
-//! as that kind. For one with both, `advance_append` and `advance_append_async` separate the append from
-//! the apply, whereas `advance` reports them together.
+//! If the application marks both, its marks decide. Otherwise, a `Ready` with one kind of work is
+//! timed as that kind. For one with both, `advance_append` and `advance_append_async` separate the
+//! append from the apply, whereas `advance` reports them together.
 
 use crate::consensus::Node;
 use std::ops::Range;
 use tachometer_engine::Stamp;
 
-/// A `Ready` that takes this long without anything to persist has had its entries applied.
+/// If a `Ready` with nothing to persist takes this long until its `advance_append`, the application
+/// must have applied its entries first.
 const MIN_APPLY_NS: u64 = 50_000_000;
 
 #[derive(Default)]
@@ -16,11 +17,14 @@ pub(super) struct Work {
     /// Whether the application has ever marked an append, and an apply.
     marks_append: bool,
     marks_apply: bool,
-    /// Whether the application has reported an append apart from the apply.
+    /// Whether the application's last `advance` method reported the append separately from the
+    /// apply.
     advances_apart: bool,
-    /// Whether it has nonetheless been seen to apply before it reports the append.
+    /// Whether the application has been seen to apply entries before it reports the append,
+    /// although it reports the two separately.
     applies_early: bool,
-    /// Whether it has persisted in the background, and applied in the background or in parts.
+    /// Whether the application has persisted in the background, and whether it has applied in the
+    /// background or in parts.
     appends_elsewhere: bool,
     applies_elsewhere: bool,
     /// The indexes and the bytes of the append that has not begun.
@@ -39,7 +43,8 @@ impl Work {
         self.marks_append && self.marks_apply
     }
 
-    /// Called with the entries of a `Ready` without a snapshot, their bytes, and its committed entries.
+    /// Called with the entries of a `Ready` without a snapshot, their bytes, and its committed
+    /// entries.
     #[inline(always)]
     pub fn on_ready(
         &mut self,
@@ -126,8 +131,8 @@ impl Work {
         }
     }
 
-    /// Called by each `advance` method that takes a `Ready`. `is_apart` is `false` for `advance` itself,
-    /// and `background` has the number of a `Ready` that is not persisted yet.
+    /// Called by each `advance` method that takes a `Ready`. `is_apart` is `false` for `advance`
+    /// itself, and `background` has the number of a `Ready` that is not persisted yet.
     #[inline(always)]
     pub fn on_advance(&mut self, node: &mut Node, is_apart: bool, background: Option<u64>) {
         node.turn_ended();
@@ -162,7 +167,8 @@ impl Work {
         node.apply_ended(index);
     }
 
-    /// Called at a tick, before which a `Ready` must have been advanced, if only past the wrapper.
+    /// Ends the turn, and begins any deferred work. The last `Ready` has been advanced before a
+    /// tick, even if that call bypassed the wrapper.
     #[inline]
     pub fn on_tick(&mut self, node: &mut Node) {
         node.turn_ended();

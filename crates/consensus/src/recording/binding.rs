@@ -1,12 +1,14 @@
-//! Binds a replica to its [`Series`], and hands it over to others when its [group](crate::consensus::Groups) is promoted.
+//! Binds a replica to its [`Series`], and *hands it over* to other series when its
+//! [group](crate::consensus::Groups) is promoted or demoted. The frequent hooks record through
+//! *outlets*, which are handles that can be connected to another series.
 //!
 //! # Correctness
 //!
 //! **Each update is in exactly one series, and no hook waits for a handover.**
 //!
-//! - The frequent hooks record through outlets, whose old series may be unregistered right after they have moved.
-//! - All other code loads the series from an `ArcSwap`, and holds that reference while it records. The old series
-//!   are unregistered only once no such reference is left.
+//! - The old series of an outlet may be unregistered as soon as the outlet has moved.
+//! - All other code loads the series from an `ArcSwap`, and holds that reference while it records.
+//!   The old series are unregistered only once no such reference is left.
 //! - New outlets are connected under the lock that a handover holds, so none stays behind.
 
 use super::member::Member;
@@ -27,7 +29,8 @@ use tachometer_support::sync::Mutex;
 #[derive(Debug)]
 #[repr(C)]
 pub(crate) struct SeriesBinding {
-    /// The outlets of the clients, apart from the histograms that can be sampled.
+    /// The outlets for the clients' requests and reads. Those of the histograms that can be sampled
+    /// are in [`Sampling`].
     pub request_results: [[CounterOutlet; RESULTS.len()]; 2],
     pub read_counts: [CounterOutlet; 2],
     pub read_stages: [CounterOutlet; 2],
@@ -81,12 +84,14 @@ impl SeriesBinding {
         self.handovers.load(Ordering::Acquire)
     }
 
-    /// Returns the current series, without a lock. Do not keep them.
+    /// Returns the current series, without a lock. Drop the result soon: after a handover, the old
+    /// series cannot be unregistered while it is held.
     pub fn series(&self) -> Guard<Arc<Series>> {
         self.series.load()
     }
 
-    /// Calls `change` while no handover can happen, so that it can set a gauge together with the summary.
+    /// Calls `change` while no handover can happen, so that it can set a gauge together with the
+    /// summary.
     pub fn summarize<T>(&self, change: impl FnOnce(&mut Summary) -> T) -> T {
         change(&mut self.state.lock().summary)
     }
@@ -150,8 +155,9 @@ impl SeriesBinding {
     /// Makes the replica record into `series` from now on.
     pub fn hand_over(&self, series: &Arc<Series>, sampling: &Sampling, recorder: &WriteRecorder) {
         let mut state = self.state.lock();
-        // A series that ends is in one more snapshot. With this value, the diagnosis no longer reads the others,
-        // which may show a replica that has stopped only in order to leave.
+        // Set the old `raft_node_info` to 0, because ended series appear in one more snapshot. The
+        // diagnosis then ignores them. They could otherwise show a replica as stopped that is only
+        // leaving.
         if let Some(identity) = &state.identity {
             identity.set(0.0);
         }

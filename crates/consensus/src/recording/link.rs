@@ -1,8 +1,9 @@
 //! Measures how long a leader has waited for one follower, how fast that follower responds, and how
 //! long commits wait for it.
 //!
-//! A follower's *silence* is the leader's [running time](crate::primitives::watchdog) since the last response.
-//! An idle leader waits for nothing, so the silence is that of a [`SilenceClock`].
+//! A follower's *silence* is the leader's [running time](crate::primitives::watchdog) since the
+//! last response. An idle leader waits for nothing, so a [`SilenceClock`] stops the silence from
+//! growing soon after the last request.
 
 use crate::primitives::tally::{Least, Tally};
 use crate::series::LinkSeries;
@@ -27,7 +28,7 @@ pub(crate) const MIN_QUORUM_WAIT_NS: u64 = 5 * MS;
 
 /// The link from a leader to one follower.
 ///
-/// The flags are relaxed, because each stands alone.
+/// The flags are relaxed, because none of them publishes other data.
 #[repr(C, align(64))]
 pub(crate) struct Link {
     silence: SilenceClock,
@@ -39,9 +40,10 @@ pub(crate) struct Link {
     /// The highest index that the follower has acknowledged to this leader, and when it did.
     acked_index: Published,
     acked_at: Published,
-    /// The leader's kinds of [`Traffic`] that are not in their counters yet, if any task may count them.
+    /// The sent and succeeded [`Traffic`] that is not in the counters yet. This is used if several
+    /// tasks count it.
     pub tallies: [Tally; 3],
-    /// The totals of each kind of [`Traffic`], if one task counts them all.
+    /// The totals of each kind of [`Traffic`]. This is used if a single task counts it all.
     traffic: [Published; 4],
     /// The counter of each kind of [`Traffic`].
     pub counters: [CounterOutlet; 4],
@@ -53,7 +55,8 @@ pub(crate) struct Link {
     measured_at: Mutex<Stamp>,
 }
 
-/// What is counted about append-entries requests. Effects come before their causes, as they are read.
+/// What is counted about append-entries requests. The variants are read in this order, effects
+/// before their causes, so that a snapshot has no success without its request.
 #[derive(Clone, Copy)]
 pub(crate) enum Traffic {
     Succeeded,
@@ -139,7 +142,8 @@ impl Link {
         std::array::from_fn(|kind| self.traffic[kind].get())
     }
 
-    /// Brings the counters up to these `totals` of the traffic, unless a later reading has.
+    /// Raises the counters to these `totals` of the traffic, unless a later reading has already
+    /// raised them further.
     #[inline]
     pub fn publish_traffic(&self, totals: [u64; 4]) {
         let mut counted = self.counted.lock();
@@ -176,7 +180,7 @@ impl Link {
         }
     }
 
-    /// Sets the `series` of the follower, which has a `silence` if this node leads it.
+    /// Sets the follower's `series`. `silence` is `None` unless this node is its leader.
     pub fn publish(&self, series: Option<&LinkSeries>, silence: Option<Duration>) {
         let fastest_ns = self.fastest_ns.take();
         let Some(series) = series else { return };
@@ -196,7 +200,7 @@ impl Link {
     }
 }
 
-/// The time for which the commit of `index` waited for followers alone.
+/// The time for which the commit of `index` waited for nothing but its followers.
 pub(crate) struct QuorumWait {
     pub index: u64,
     pub since: Instant,
@@ -229,7 +233,8 @@ pub(crate) fn charge_quorum_wait<'a>(
         last = times.clone().filter(|(at, _)| was_needed(*at)).max_by_key(|(at, _)| *at);
     }
     let Some((at, link)) = last else { return };
-    // The commit can be much later than the acknowledgement, if the leader itself was busy.
+    // Charge only the time until the acknowledgement. The commit can be much later, if the leader
+    // itself was busy.
     let waited_ns = (at - since).ns();
     if waited_ns >= MIN_QUORUM_WAIT_NS {
         link.quorum_wait_ns.add(waited_ns.min(duration_ns));

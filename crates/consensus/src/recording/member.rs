@@ -19,12 +19,13 @@ use tachometer_support::sync::Mutex;
 /// The series of one member, which can be this node.
 #[repr(C)]
 pub(crate) struct Member {
-    /// The member's requests that are not in their counter yet; see [`TalliedPeers`].
+    /// The requests received from the member that are not in their counter yet; see
+    /// [`TalliedPeers`].
     pub received: Tally,
     /// The metrics of calls to the member. Unset for this node itself.
     pub peer: std::sync::OnceLock<Box<Peer>>,
     pub name: Arc<str>,
-    /// Its [`Membership`]. Relaxed: it stands alone.
+    /// The bits of its [`Membership`]. Relaxed: they publish nothing.
     membership: AtomicU8,
     series: Mutex<Arc<MemberSeries>>,
 }
@@ -69,15 +70,15 @@ pub(crate) struct Peer {
     /// what is exported.
     is_our_follower: AtomicBool,
     progress: Mutex<Progress>,
-    /// Adds the peer to the [`TalliedPeers`].
+    /// Ensures that the peer is added to the [`TalliedPeers`] only once.
     listing: Once,
 }
 
 /// The progress of a follower when the gauges were last set.
 #[derive(Default)]
 struct Progress {
-    /// The term and the index of the follower's last confirmation. A node that restarts can lead in the
-    /// same term again, so this is never reset.
+    /// The term and the index of the follower's last confirmation. A node that restarts can lead in
+    /// the same term again, so this is never reset.
     confirmed: Option<(u64, u64)>,
     /// The index of the first entry that the follower was missing, and the time of its append. The
     /// time is copied here because [`AppendHistory`] loses it when the entry is purged.
@@ -164,7 +165,8 @@ fn traffic_counters(metrics: &PeerMetrics) -> [&Counter; 4] {
 }
 
 impl Peer {
-    /// Returns the current series, without a lock. Do not keep them.
+    /// Returns the current series, without a lock. Drop the result soon, because it keeps them
+    /// registered after a handover.
     pub fn series(&self) -> Guard<Arc<MemberSeries>> {
         self.series.load()
     }
@@ -182,8 +184,9 @@ impl Peer {
         self.progress.lock().oldest_missing = None;
     }
 
-    /// Counts the entries up to `matched`. Of those before the follower's first confirmation in `term`,
-    /// only the ones after `elected_at_index` are known to come from this leader.
+    /// Counts the entries up to `matched` as replicated. At the follower's first confirmation in
+    /// `term`, only the entries after `elected_at_index` count, because the earlier ones may have
+    /// come from another leader.
     pub fn count_replicated(&self, matched: Option<u64>, term: u64, elected_at_index: u64) {
         let Some(index) = matched else { return };
         let previous = self.progress.lock().confirmed.replace((term, index));
@@ -237,8 +240,8 @@ impl Peer {
     /// Sets the series that depend on time. Called before each metrics snapshot.
     pub fn publish_link(&self, running: RunningTime, wall_time: Duration) {
         let silence = self.silence(running);
-        // An idle leader sends no requests and so is not waiting. This time therefore advances even
-        // without new responses.
+        // Derive the time of the last response from the silence. An idle leader is not waiting for
+        // anything, so this time then advances even without new responses.
         let responded_at = silence.map(|silence| wall_time.saturating_sub(silence));
         let series = self.series();
         series.peer().last_heartbeat.set(responded_at.unwrap_or_default().as_secs_f64());
@@ -270,10 +273,11 @@ impl Drop for Member {
     }
 }
 
-/// The peers whose requests are in tallies, if the node has sampled timing.
+/// The peers whose requests are counted in tallies instead of counters, as they are with sampled
+/// timing.
 ///
-/// The tallies are taken after the cut, and effects before their causes. So a snapshot has no duration without
-/// its response, and no response without its request.
+/// The tallies are taken after the cut, and effects before their causes. So a snapshot has no
+/// duration without its response, and no response without its request.
 #[derive(Debug, Default)]
 pub(crate) struct TalliedPeers(Mutex<Vec<Weak<Member>>>);
 

@@ -1,5 +1,6 @@
-//! Records into a replica's [series](crate::series): its histograms, which may be sampled, the stages of
-//! its writes, and the series of each member. All of these move when the replica gets other series.
+//! Records into a replica's [series](crate::series): its histograms, which may be sampled, the
+//! stages of its writes, and the series of each member. All of these move when the replica gets
+//! other series.
 
 pub(crate) mod binding;
 pub(crate) mod link;

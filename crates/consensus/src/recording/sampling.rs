@@ -1,19 +1,23 @@
-//! Sampled timing: a busy node follows ordinary operations only in short windows, and counts the others.
+//! Sampled timing: a busy node follows ordinary operations only in short windows, and counts the
+//! others.
 //!
-//! Reading the clock costs much less than recording, so every operation still has its duration. It is
-//! [`Skipped`] if that is below the *limit* of its kind, and the collector records it before the next
-//! snapshot. So the count of a histogram is exact, as is everything from the limit on. The windows show
-//! where the limit belongs, and how the skipped time divides into stages.
+//! Reading the clock costs much less than recording, so every operation is still timed. If its
+//! duration is below the *limit* of its kind, it is only tallied in [`Skipped`], and the collector
+//! records it before the next snapshot. So the count of a histogram is exact, and so are all values
+//! from the limit on. The operations in the windows determine the limit, and how the skipped time
+//! is divided into stages.
 //!
-//! The windows are a function of the time alone (see [`Windows`]), and need no thread. The first hook after
-//! a window notes when the next one begins, so a skipped operation costs two comparisons and an addition.
+//! The windows are a function of the time alone (see [`Windows`]), and need no thread. The first
+//! hook after a window notes when the next one begins, so a skipped operation costs two comparisons
+//! and an addition.
 //!
 //! # Correctness
 //!
-//! **Each operation counts once, and never before the counters and indexes that precede it.** It is either
-//! recorded or added to a [tally](crate::primitives::tally), whichever settings it has read. Those publish nothing, so
-//! they are relaxed. A stale setting, or a sample that is read while it changes, only alters the estimate.
-//! The tallies are taken before the cut, so there is no order between the counts of two histograms.
+//! **Each operation counts once, and never before the counters and indexes that precede it.** It is
+//! either recorded or added to a [tally](crate::primitives::tally), whichever settings it has read.
+//! The settings publish nothing, so they are relaxed. A stale setting, or a sample that is read
+//! while it changes, only alters the estimate. The tallies are taken before the cut, so there is no
+//! order between the counts of two histograms.
 
 mod buckets;
 mod sample;
@@ -40,14 +44,15 @@ const MIN_INTERVAL_NS: u64 = 500 * MS;
 #[derive(Debug)]
 #[repr(C, align(64))]
 pub(crate) struct Sampling {
-    // The first cache line changes only once per window.
+    // The fields are ordered so that the first cache line changes only once per window.
     /// No window begins before this instant.
     next_window: AtomicU64,
-    /// The least value of each kind that is never skipped.
+    /// For each kind, the value from which on operations are never skipped. It is 0 while none are.
     limits: [AtomicU32; KINDS],
-    /// Lower values are just recorded. This is zero if sampling is enabled.
+    /// Values below this only need to be recorded: they are neither sampled nor a symptom. It is
+    /// zero if sampling is enabled.
     plain_below: AtomicU32,
-    /// The collector allocates these once the rate is high.
+    /// The tallies of the skipped operations. The collector allocates them once the rate is high.
     skipped: OnceLock<Box<[Skipped; KINDS]>>,
     histograms: [HistogramOutlet; KINDS],
     /// Set if the node is one of many groups.
@@ -101,14 +106,14 @@ impl Sampling {
         }
     }
 
-    /// Tells it of a change that neither the indexes nor the operations show.
+    /// Tells the group's row of a change that neither the indexes nor the operations show.
     pub fn note_change(&self) {
         if let Some(symptoms) = &self.symptoms {
             symptoms.changes.add(1);
         }
     }
 
-    /// Tells it that a client has its answer.
+    /// Tells the group's row that a client has its answer.
     #[inline]
     pub fn note_answer(&self, kind: Kind) {
         if let Some(symptoms) = &self.symptoms {
@@ -116,7 +121,7 @@ impl Sampling {
         }
     }
 
-    /// Tells it that a client has given up.
+    /// Tells the group's row that a client has given up.
     #[cold]
     pub fn note_cancellation(&self, kind: Kind) {
         if let Some(symptoms) = &self.symptoms {
@@ -124,7 +129,7 @@ impl Sampling {
         }
     }
 
-    /// Tells it of operations that may be late.
+    /// Tells the group's row of operations that may be late.
     #[cold]
     pub fn note(&self, kind: Kind, duration_ns: u64, count: u64) {
         if let Some(symptoms) = &self.symptoms {
@@ -132,14 +137,15 @@ impl Sampling {
         }
     }
 
-    /// Tells it of operations that have failed.
+    /// Tells the group's row of operations that have failed.
     pub fn note_failure(&self, kind: Kind, count: u64) {
         if let Some(symptoms) = &self.symptoms {
             symptoms.on_failed(kind, count);
         }
     }
 
-    /// Returns `false` if sampling was enabled before. `estimated` counts the skipped operations.
+    /// Enables sampling, or returns `false` if it already was enabled. `estimated` counts the
+    /// skipped operations.
     pub fn enable(&self, estimated: Counter) -> bool {
         let (is_troubled, samples, targets) = Default::default();
         let state = Mutex::new(State { interval_start: now(), targets });
@@ -170,7 +176,8 @@ impl Sampling {
         self.plain_below.load(Relaxed) == 0
     }
 
-    /// Returns `true` if `value` need only be recorded.
+    /// Returns `true` if `value` can go straight into its histogram, because it is neither sampled
+    /// nor a symptom.
     #[inline(always)]
     pub fn is_plain(&self, value: u64) -> bool {
         value < u64::from(self.plain_below.load(Relaxed))
@@ -202,7 +209,8 @@ impl Sampling {
         }
     }
 
-    /// Like [`Sampling::record`], but with less code and slower unless it skips.
+    /// Like [`Sampling::record`], without the inlined path for plain values. That makes it smaller,
+    /// but slower unless it skips.
     #[inline(always)]
     pub fn record_or_skip(&self, kind: Kind, value: u64, count: u64, now: Instant) {
         if !self.skip(kind, value, count, now) {
@@ -218,8 +226,8 @@ impl Sampling {
         }
     }
 
-    /// Skips `count` operations that end `now`, if it may. Otherwise, it does nothing and returns `false`.
-    /// The caller then asks [`Sampling::must_record`].
+    /// Skips `count` operations that end `now`, if it may. Otherwise, it does nothing and returns
+    /// `false`. The caller then asks [`Sampling::must_record`].
     #[inline(always)]
     pub fn skip(&self, kind: Kind, value: u64, count: u64, now: Instant) -> bool {
         value < self.limit(kind) && self.window(now).is_none() && self.tally(kind, value, count)
@@ -246,8 +254,9 @@ impl Sampling {
         (start <= now).then_some(start)
     }
 
-    /// Takes note of operations that were not skipped, whose `value` may be divided into `stages`. Returns `false`
-    /// if the collector records them, which spares a window the cache misses of the histograms.
+    /// Adds operations that were not skipped to the sample, with the `stages` of their `value`.
+    /// Returns `true` if the caller must record them. Ordinary ones are tallied for the collector
+    /// instead, which spares a window the cache misses of the histograms.
     #[cold]
     #[inline(never)]
     pub fn must_record(
@@ -265,7 +274,8 @@ impl Sampling {
         } else if let (Some(window), Some(enabled)) = (self.window(now), self.enabled.get()) {
             let sample = &enabled.samples[kind as usize];
             sample.add(window.0, value, count);
-            // The stages of a slow operation say nothing about those of the skipped ones.
+            // Sample the stages only of ordinary operations. Those of a slow one say nothing about
+            // the skipped ones.
             if !stages.is_empty() && (value < limit || limit == 0) {
                 sample.add_stages(value, stages, count);
             }
@@ -273,7 +283,8 @@ impl Sampling {
         !(value < limit && self.tally(kind, value, count))
     }
 
-    /// Called when something has stalled or failed. Nothing is skipped until an interval has been calm.
+    /// Called when something has stalled or failed. Nothing is skipped until an interval has been
+    /// calm.
     #[cold]
     pub fn on_trouble(&self) {
         let Some(enabled) = self.enabled.get() else { return };
@@ -283,7 +294,8 @@ impl Sampling {
         }
     }
 
-    /// Records the skipped operations, and adapts the settings. Called before each metrics snapshot.
+    /// Records the skipped operations, and adapts the settings. Called before each metrics
+    /// snapshot.
     pub fn collect(&self) {
         let Some(enabled) = self.enabled.get() else { return };
         let (State { interval_start, targets }, now) = (&mut *enabled.state.lock(), now());
@@ -307,7 +319,8 @@ impl Sampling {
                 if one_in.is_some() {
                     sample.keep_values();
                 }
-                // The interval after a troubled one has to be calm.
+                // After a troubled interval, set no limit, so that nothing is skipped until one has
+                // been calm.
                 let limit = seen.limit(current).filter(|_| one_in.is_some() && !is_troubled);
                 if limit.is_some() {
                     self.skipped.get_or_init(Box::default);
@@ -324,10 +337,11 @@ impl Sampling {
         }
     }
 
-    /// Must be called before the histograms are unregistered.
+    /// Records the skipped operations, and unregisters the count of estimates. Call this before the
+    /// histograms are unregistered.
     pub fn unregister(&self) {
         self.collect();
-        // Many groups share the counter.
+        // Keep the counter if the node is one of many groups, which all share it.
         if let (Some(enabled), None) = (self.enabled.get(), &self.symptoms) {
             enabled.estimated.unregister();
         }

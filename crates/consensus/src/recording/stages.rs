@@ -1,9 +1,9 @@
 //! Divides the duration of a write into stages, and records them.
 //!
 //! A write passes five moments: it is proposed, appended, committed, applied and answered. Each
-//! [`Moment`] also says for how long the log and the state machine had been busy by then, and for how
-//! long anything else had held up the loop. The time between two moments can therefore go to whatever
-//! delayed the node, even if that was the work for another write.
+//! [`Moment`] also says for how long the log and the state machine had been busy by then, and for
+//! how long anything else had held up the loop. The time between two moments can therefore go to
+//! whatever delayed the node, even if that was the work for another write.
 
 use super::sampling::Sampling;
 use crate::series::{Kind, STAGES, Series};
@@ -16,7 +16,8 @@ use tachometer_engine::adapter::{CounterOutlet, HistogramOutlet, SlowestTable, l
 use tachometer_engine::{Group, LabelEnum as _, Stages};
 use tachometer_support::sync::Mutex;
 
-/// The number of threads that can offer a slowest write at once. A further one is a dropped timing.
+/// The number of threads that can offer a slowest write at once. The write of any further thread
+/// counts as a dropped timing.
 const MAX_OFFERS: usize = 7;
 
 /// A time, and the readings of the node's other clocks at that time.
@@ -65,7 +66,8 @@ impl Moment {
 pub(crate) struct Write {
     pub proposed: Moment,
     pub appended: Moment,
-    /// When the entry became durable on this node. Not after `appended` if that is unknown.
+    /// When the entry became durable on this node. If that is unknown, this is not later than
+    /// `appended`.
     pub durable: Moment,
     pub committed: Moment,
     pub applied: Moment,
@@ -118,7 +120,8 @@ impl Write {
         ]
     }
 
-    /// This is inline, because a call would make every write store all of its moments.
+    /// The slow path of [`Write::stages`]. It is inlined, because a call would make every write
+    /// store all of its moments.
     #[inline(always)]
     fn stages_in_any_order(self) -> [Span; STAGES] {
         use WriteStage::{Apply, LogWrite, Replication, Waiting};
@@ -195,8 +198,8 @@ impl Timing {
         Timing { start, log: Span::ZERO, nanos }
     }
 
-    /// Extends the timing back to a proposal `at` an earlier time, with that reading of the `log`'s clock.
-    /// Returns `None` if the proposal is later.
+    /// Extends the timing back to a proposal at the earlier time `at`, when the log's clock read
+    /// `log`. Returns `None` if the proposal is later than the timing's start.
     #[inline(always)]
     pub fn proposed(mut self, at: Instant, log: Span) -> Option<Timing> {
         let time = (at <= self.start).then(|| self.start - at)?;
@@ -271,8 +274,9 @@ impl WriteRecorder {
         self.outcomes[outcome as usize].add(commands);
     }
 
-    /// Extends `timing` back to the time at which its request `arrived`. A queue also grows under a
-    /// healthy log that is merely busy, so only a stall of the log is charged to the log.
+    /// Extends `timing` back to the time at which its request `arrived`. That time counts as
+    /// waiting, except where it overlaps a stall of the log. A log that is merely busy is not
+    /// charged, because a queue also grows under a healthy one.
     #[inline(always)]
     pub fn since(&self, arrived: Instant, mut timing: Timing) -> Timing {
         if arrived < timing.start {
@@ -340,7 +344,8 @@ impl Recording<'_> {
     #[inline(always)]
     pub fn add(&mut self, timing: &Timing, commands: u64) {
         self.recorder.durations.record_in(&self.group, timing.total(), commands);
-        // Sampled timing has already taken note of them.
+        // Tell the group's row of writes that may be late. With sampled timing, `must_record` has
+        // already done that.
         if !self.sampling.is_plain(timing.total()) && !self.sampling.is_enabled() {
             self.sampling.note(Kind::Write, timing.total(), commands);
         }

@@ -1,4 +1,5 @@
-//! What the hooks of a group tell its [row](crate::groups), because the shared series do not keep it apart.
+//! What a group's hooks tell its [row](crate::groups) directly. The shared series cannot show it,
+//! because they mix all groups.
 //!
 //! A scan that takes a count also sees what came before it, such as an open request.
 
@@ -12,18 +13,20 @@ use tachometer_catalogue::thresholds::Latencies;
 /// The kinds whose arrivals are counted.
 pub(crate) const CLIENTS: [Kind; 3] = [Kind::WriteRequest, Kind::ReadRequest, Kind::Read];
 
-/// Of a healthy group, a scan reads only the first cache line.
+/// The counts that a scan takes from one group. For a healthy group, it reads only the first cache
+/// line.
 #[derive(Debug, Default)]
 #[repr(C, align(64))]
 pub(crate) struct Symptoms {
     /// Changes that neither the indexes nor the operations show.
     pub changes: Tally,
     pub arrivals: [Arrivals; CLIENTS.len()],
-    /// Rises after any of `late` and `failed`.
+    /// Rises after any of `late` and `failed` has, so that a scan reads those only if it must.
     pub bad_outcomes: Tally,
     /// The bits of the expected latency in seconds. Relaxed: it publishes nothing.
     latency: AtomicU64,
-    /// The writes and the reads that were cancelled since one was answered. Relaxed: they publish nothing.
+    /// The numbers of writes and of reads that were cancelled since one was last answered. Relaxed:
+    /// they publish nothing.
     cancelled: [AtomicU32; 2],
     pub late: [Tally; KINDS],
     pub failed: [Tally; KINDS],
@@ -61,7 +64,7 @@ impl Symptoms {
     #[inline]
     pub fn on_answered(&self, kind: Kind) {
         let cancelled = &self.cancelled[usize::from(kind == Kind::ReadRequest)];
-        // Load first, so that the threads keep sharing the cache line.
+        // Store only if the value changes, so that the threads can keep sharing the cache line.
         if cancelled.load(Relaxed) != 0 {
             cancelled.store(0, Relaxed);
         }

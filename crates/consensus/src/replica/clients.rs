@@ -53,8 +53,8 @@ impl WriteState {
     }
 }
 
-/// Reports when the writes of clients arrive at a node, and how they end. Created by a probe's method
-/// `writes`.
+/// Reports when the writes of clients arrive at a node, and how they end. Created by a probe's
+/// method `writes`.
 ///
 /// The write latency then includes any queue in front of the log, and writes that time out in that
 /// queue count as errors. Any thread can use this.
@@ -74,8 +74,9 @@ impl Writes {
         PendingWrite { state, arrived, commands: None }
     }
 
-    /// Returns `true` while [sampled timing](crate::consensus::Probe::sampled_timing) estimates the durations of
-    /// ordinary writes. An application that reads the clock for each command of a batch can then sample too.
+    /// Returns `true` while [sampled timing](crate::consensus::Probe::sampled_timing) estimates the
+    /// durations of ordinary writes. An application that reads the clock for each command of a
+    /// batch can then sample too.
     #[inline]
     #[doc(hidden)]
     pub fn is_sampling(&self) -> bool {
@@ -101,7 +102,8 @@ impl PendingWrite {
         self
     }
 
-    /// Sets the number of commands in the write, each of which counts as one write. The default is 1.
+    /// Sets the number of commands in the write, each of which counts as one write. The default
+    /// is 1.
     #[inline]
     pub fn commands(mut self, commands: u64) -> PendingWrite {
         self.commands = Some(commands);
@@ -115,9 +117,10 @@ impl PendingWrite {
         self.succeeded_each(index, [arrival]);
     }
 
-    /// Like [`succeeded`](Self::succeeded), for commands that arrived one by one and were then batched.
-    /// Each item is the time of an arrival before this write was started, and its number of commands.
-    /// If the items are only a sample, set the true number with [`commands`](Self::commands).
+    /// Like [`succeeded`](Self::succeeded), for commands that arrived one by one and were then
+    /// batched. Each item is the time of an arrival before this write was started, and its number
+    /// of commands. If the items are only a sample, set the true number with
+    /// [`commands`](Self::commands).
     pub fn succeeded_each(mut self, index: u64, arrivals: impl IntoIterator<Item = (Stamp, u64)>) {
         let Some(state) = self.state.take() else { return };
         state.waiting().end(true);
@@ -136,7 +139,7 @@ impl Drop for PendingWrite {
     }
 }
 
-/// The node of an open read.
+/// What an open read holds to find its node.
 #[derive(Clone, Debug)]
 struct Reader {
     timeline: Arc<Timeline>,
@@ -158,8 +161,8 @@ impl ReadState {
     }
 }
 
-/// Reports the linearizable reads of a node. Created by a probe's method `reads`. Any thread can use
-/// this.
+/// Reports the linearizable reads of a node. Created by a probe's method `reads`. Any thread can
+/// use this.
 #[derive(Clone, Debug)]
 pub struct Reads(pub(crate) Option<Arc<ReadState>>);
 

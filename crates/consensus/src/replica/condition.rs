@@ -29,7 +29,7 @@ pub(crate) struct GroupView<'a, Id> {
 pub(crate) struct LeaderView<'a, Id> {
     /// Returns how long the leader has waited for a follower, or `None` if the follower responds.
     pub silence: &'a dyn Fn(&Id) -> Option<Duration>,
-    /// If entries wait, the index that they wait behind.
+    /// If entries wait to be committed, the index up to which the work is done.
     pub waiting_at: Option<u64>,
     pub accepts_proposals: bool,
     /// The last applied index, and the last one in the log.
@@ -57,9 +57,12 @@ impl<Id: Ord> GroupView<'_, Id> {
         self.voter_sets.iter().any(|voters| voters.contains(self.id))
     }
 
-    /// A removed voter is not sent the membership that excludes it, so the joint membership is the
-    /// last one that it sees. A leader takes part for as long as it accepts proposals. One of tikv's
-    /// `raft` stays in office after its removal, but refuses them.
+    /// Whether the node takes part in its group.
+    ///
+    /// A voter that is only in the outgoing set does not: a removed voter is not sent the
+    /// membership that excludes it, so the joint one is the last that it sees. A leader takes part
+    /// unless it has been removed and refuses proposals. With tikv's `raft`, such a leader stays in
+    /// office.
     pub fn is_member(&self) -> bool {
         let is_incoming = self.voter_sets.last().is_some_and(|voters| voters.contains(self.id));
         let is_removed = !self.is_listed && self.voter_sets.iter().any(|voters| !voters.is_empty());
@@ -93,7 +96,8 @@ pub(crate) struct Condition {
     last_identity: Arc<LastIdentity>,
 }
 
-/// Keeps the ID of a scope's newest node exported after its probe is dropped, like its other gauges.
+/// Keeps `raft_node_info` of a scope's newest node exported after its probe is dropped, as its
+/// other gauges are.
 #[derive(Default)]
 struct LastIdentity(Mutex<Option<Gauge>>);
 
@@ -111,13 +115,15 @@ struct State {
     commit_wait: Option<(u64, Stamp)>,
     /// A leader's [`LeaderView::indexes`].
     indexes: (u64, u64),
-    /// The time of the first snapshot during the oldest log write, and the last index at that time.
+    /// The time of the first snapshot during the oldest log write in progress, and the log's last
+    /// index at that time.
     log_wait: Option<(Stamp, u64)>,
     /// Since when work has waited for a silent loop, and [`Activity::open_writes`] at that time.
     work_wait: Option<(Option<u32>, Stamp)>,
     /// When the series were last set.
     published_at: Option<Stamp>,
-    /// Whether the loop had then been silent for long, as it may be, and nothing waited for it.
+    /// Whether, at that time, the loop had long been silent, was allowed to be, and had no work
+    /// waiting.
     is_at_rest: bool,
 }
 
@@ -130,7 +136,7 @@ impl Condition {
         }
     }
 
-    /// Keeps the series with the node's ID after the probe is dropped, or ceases to.
+    /// Keeps the series `identity` exported after the probe is dropped. `None` releases it.
     pub fn keep_identity(&self, identity: Option<Gauge>) {
         *self.last_identity.0.lock() = identity;
     }
@@ -160,7 +166,8 @@ impl Condition {
         let elapsed = |since: Stamp| Duration::from_nanos(now.ns_since(since));
         let absence = state.quorum_lost.map(|(since, before)| before + elapsed(since));
         let silence = activity.silence.filter(|silence| silence.duration > STALL_LIMIT);
-        // A loop that has stopped holds no election, and could not report that one has failed.
+        // An election excuses the missing quorum only while the loop runs. A stopped loop holds no
+        // election, and could not report that one has failed.
         let is_electing = state.is_electing && absence.is_some() && silence.is_none();
         let absence = absence.filter(|_| !is_electing);
         metrics.quorum_absent.set(absence.unwrap_or_default().as_secs_f64());
@@ -178,14 +185,15 @@ impl Condition {
             Some((_, since)) => elapsed(since).min(silence.duration),
             None => Duration::ZERO,
         });
-        // A loop that has never ticked may only wait for its peers. In a blocked one, the age of the
-        // operation shows the stall.
+        // Do not report a loop as stopped if it has never ticked, since it may only be waiting for
+        // its peers. Nor if it is blocked in an operation, whose age already shows the stall.
         let has_ticked = silence.is_some_and(|it| it.expectation != Expectation::NoTicks);
         let is_stopped = stopped_for > STALL_LIMIT && has_ticked && !activity.is_blocked;
         metrics.loop_stalled.set(if is_stopped { stopped_for.as_secs_f64() } else { 0.0 });
 
         let commit_wait = state.commit_wait.map(|(_, since)| elapsed(since)).unwrap_or_default();
-        // Followers can form a quorum without the leader's log. That shows when a later entry is applied.
+        // A stalled log write does not stop the service if a later entry has been applied
+        // meanwhile. The followers have then formed a quorum without the leader's log.
         let ((applied, last), age) = (state.indexes, activity.log_write);
         let (seen_at, last) =
             state.log_wait.filter(|(at, _)| elapsed(*at) < age).unwrap_or((now, last));
@@ -194,7 +202,7 @@ impl Condition {
         let waits =
             [commit_wait, log_wait, activity.other_operation, stopped_for, activity.unanswered];
         let is_serving = state.can_commit && waits.iter().all(|wait| *wait <= STALL_LIMIT);
-        // A silent leader may be idle, or its loop may have stopped. It must neither fire an alert
+        // Export NaN for a silent leader, which may be idle or stuck. It must neither fire an alert
         // nor suppress those of its followers.
         let is_unknown = is_serving && silence.is_some() || state.is_dormant || is_electing;
         metrics.serving.set(if is_unknown { f64::NAN } else { is_serving.into() });
@@ -211,13 +219,15 @@ impl Condition {
         }
     }
 
-    /// If time alone changes none of the gauges, returns whether the node serves, and when they were set.
+    /// If no gauge changes with time alone, returns whether the node serves, and when the gauges
+    /// were last set.
     pub fn at_rest(&self) -> Option<(bool, Stamp)> {
         let state = self.state.lock();
         state.is_at_rest.then_some(state.can_commit).zip(state.published_at)
     }
 
-    /// Called when the time served has been counted elsewhere up to `published_at`.
+    /// Resumes counting the time served from `published_at`. The dormant collector has counted it
+    /// up to then.
     pub fn resume(&self, published_at: Stamp) {
         self.state.lock().published_at = Some(published_at);
     }

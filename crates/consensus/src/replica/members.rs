@@ -12,8 +12,8 @@ use tachometer_catalogue::raft::{ConfigChange, RaftMetrics};
 use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_support::sync::Mutex;
 
-/// The number of nodes that keep their series although no membership lists them. Beyond it, the series
-/// of the earliest end, and a warning is logged.
+/// The most nodes that keep their series although no membership lists them. Beyond this number, the
+/// series of the earliest ones end, and a warning is logged.
 pub(crate) const MAX_UNLISTED: usize = 16;
 
 /// The known members of this node's Raft group.
@@ -72,7 +72,8 @@ impl<Id: Clone + PartialEq + ToString> Members<Id> {
         charge_quorum_wait(peers.map(|peer| &*peer.link), wait);
     }
 
-    /// Removes all but the latest [`MAX_UNLISTED`] nodes other than `own`, like [`Members::retain`].
+    /// Removes all but the latest [`MAX_UNLISTED`] nodes other than `own`, like
+    /// [`Members::retain`].
     pub fn retain_latest(&self, own: &Id) {
         let mut others = Vec::from_iter(self.list.load().iter().map(|(id, _)| id.clone()));
         others.retain(|id| id != own);

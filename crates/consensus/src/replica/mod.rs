@@ -35,7 +35,7 @@ use tachometer_support::sync::Mutex;
 /// A follower that is missing more entries than this is not in sync.
 const MAX_IN_SYNC_LAG: u64 = 1_000;
 
-/// The factor by which one among many groups keeps fewer append times.
+/// A replica in `Groups` keeps fewer append times by this factor, to save memory.
 const ROW_COARSENESS: usize = 4;
 
 /// The state of a running node. An index is 0 if there is no such entry.
@@ -48,13 +48,13 @@ pub(crate) struct Status<Id> {
     pub durable: u64,
     /// `None` if commits are not reported.
     pub committed: Option<u64>,
-    /// If entries wait, the index that they wait behind.
+    /// If entries wait to be committed, the index up to which the work is done.
     pub waiting_at: Option<u64>,
     pub last_applied: u64,
     pub purged_index: u64,
     pub roles: Roles<Id>,
-    /// The sets of voters. There are two during a joint membership change, the outgoing one first, and
-    /// a quorum then needs a majority of each.
+    /// The sets of voters. There are two during a joint membership change, the outgoing one first,
+    /// and a quorum then needs a majority of each.
     pub voter_sets: Vec<BTreeSet<Id>>,
     /// On a leader, the index of the last entry that each member has confirmed.
     pub replication: Option<BTreeMap<Id, Option<u64>>>,
@@ -70,7 +70,7 @@ pub(crate) struct Status<Id> {
 pub(crate) struct Liveness<'a> {
     /// How long after an election the followers have to report their progress.
     pub timeout: Duration,
-    /// Gets the follower's link and its silence.
+    /// Returns whether a follower is up, given its link and its silence.
     pub is_responsive: &'a dyn Fn(&Link, Duration) -> bool,
 }
 
@@ -105,12 +105,14 @@ pub(crate) struct Replica<Id> {
 }
 
 impl<Id> Replica<Id> {
-    /// Returns the current series. Do not keep them.
+    /// Returns the current series. Drop the result soon, because it keeps them registered after a
+    /// handover.
     pub fn series(&self) -> Guard<Arc<Series>> {
         self.timeline.series()
     }
 
-    /// The part of a stop that does not concern the members.
+    /// Sets the node's own gauges and its summary to those of a stopped node. The members' gauges
+    /// are left to the caller.
     fn publish_not_running(&self) {
         self.timeline.summarize(|summary| {
             summary.is_running = false;
@@ -129,8 +131,9 @@ impl<Id> Replica<Id> {
 }
 
 impl<Id> Drop for Replica<Id> {
-    /// A probe that only follows an openraft node can end before it has seen the node stop. Its row stays, and must
-    /// count as stopped before the members are dropped.
+    /// Marks a row's replica as stopped, if that has not happened yet. A probe that only follows an
+    /// openraft node can be dropped before it has seen the node stop. Its row stays, and must count
+    /// as stopped before the members are dropped.
     fn drop(&mut self) {
         if self.registration.is_row() && self.timeline.summarize(|summary| summary.is_running) {
             self.publish_not_running();
@@ -140,8 +143,9 @@ impl<Id> Drop for Replica<Id> {
 }
 
 impl<Id: Clone + Ord + ToString> Replica<Id> {
-    /// `operation` is the kind of operation that only this kind of node has. `is_polled` says that the node
-    /// does not tell the probe of each change.
+    /// Registers a replica's series. `operation` is the kind of operation that only this adapter
+    /// reports, besides those that all do. `is_polled` says that the node does not tell the probe
+    /// of each change.
     pub fn register(
         registry: &Registry,
         operation: &'static str,
@@ -181,7 +185,8 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
         {
             Ok(true) => {
                 let collect = |it: &Timeline| {
-                    // The remainder of many groups is not amended.
+                    // One of many groups must count its tallies here, because the remainder's
+                    // series are not amended after the cut.
                     if it.sampling.symptoms.is_some() {
                         it.peers.count(|_| ());
                     }
@@ -242,12 +247,13 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
         member
     }
 
-    /// Sets the gauges that follow from the `status` of the node `id`. The caller has set the last index and the
-    /// commit index.
+    /// Sets the gauges that follow from the `status` of the node `id`. The caller has set the last
+    /// index and the commit index.
     pub fn update(&self, id: &Id, status: &Status<Id>, liveness: Liveness<'_>) {
         let series = self.series();
         let metrics = &series.raft;
-        // A node that has not reported its role must not look like one that has lost its log.
+        // Export NaN until the node has reported its role. With a term of 0, it would look like a
+        // node that has lost its log.
         let is_known = status.state != NodeState::None || status.term > 0;
         metrics.current_term.set(if is_known { status.term as f64 } else { f64::NAN });
         let leader = status.leader.as_ref().map(Id::to_string);
@@ -265,7 +271,8 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
         for member in roles.keys() {
             self.members.get_or_register(&self.timeline, member);
         }
-        // A new node receives requests from its leader before it learns the membership.
+        // Without a membership, keep the latest senders. A new node receives requests from its
+        // leader before it learns the membership.
         if roles.is_empty() {
             self.members.retain_latest(id);
         } else {
@@ -362,8 +369,8 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
                 continue;
             };
             // Right after the election, or before its first response, a follower is assumed to be
-            // missing only the entries appended since the election. One that then confirms no entry is
-            // assumed to have an empty log, as a new member does.
+            // missing only the entries appended since the election. One that then confirms no entry
+            // is assumed to have an empty log, as a new member does.
             let replicated = matched.unwrap_or(match () {
                 _ if !knows_progress => last_index,
                 _ if is_newly_elected || !peer.link.has_responded() => {
@@ -458,17 +465,19 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
             member.publish(NodeState::None);
         }
         self.publish_no_followers();
-        // The collector stops if the probe is dropped before the next snapshot.
+        // Set the links' gauges now, because the collector will not run again if the probe is
+        // dropped before the next snapshot.
         self.publish_links();
     }
 }
 
 /// Counts a replica's elections and its changes of leader.
 ///
-/// A campaign begins when the node becomes a candidate. It is won if the node next leads in the same
-/// term. Any other change loses it, and a node that stops leaves it uncounted.
+/// A campaign begins when the node becomes a candidate. It is won if the node next leads in the
+/// same term. Any other change loses it, and a node that stops leaves it uncounted.
 struct Elections<Id> {
-    /// The last term whose leader is not a change, with that leader if it is known.
+    /// The last known term, with its leader if that is known. Hearing of the same term and leader
+    /// again is not a change.
     known: Option<(u64, Option<Id>)>,
     campaign: Option<Campaign>,
 }
@@ -486,7 +495,8 @@ impl<Id> Default for Elections<Id> {
 }
 
 impl<Id: Clone + Ord + ToString> Replica<Id> {
-    /// Called with a term from before the node started, whose `leader` is therefore no change.
+    /// Sets the term and the `leader` from before the node started, so that they do not count as a
+    /// change.
     pub fn restore_term(&self, term: u64, leader: Option<Id>) {
         self.elections.lock().known = Some((term, leader));
     }
@@ -520,12 +530,12 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
         self.end_campaign(None);
     }
 
-    /// Called when the node learns of a `leader`, before it appends any entry of that leader. Returns
-    /// `true` if the node has won its campaign.
+    /// Called when the node learns of a `leader`, before it appends any entry of that leader.
+    /// Returns `true` if the node has won its campaign.
     pub fn on_leader(&self, term: u64, leader: &Id, is_this_node: bool) -> bool {
         let is_won = self.end_campaign(is_this_node.then_some(term));
         let known = self.elections.lock().known.replace((term, Some(leader.clone())));
-        // A restored term may lack its leader. Learning that one is no change.
+        // A restored term may lack its leader. Learning the leader of that term is not a change.
         let is_change =
             known.is_none_or(|(known, id)| known != term || id.is_some_and(|id| id != *leader));
         if is_change {
@@ -538,7 +548,8 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
         }
         if is_this_node {
             self.members.for_each_peer(|peer| peer.reset_for_new_leader(self.running()));
-            // A write from before the election may never get an answer, even from a good leader.
+            // Stop counting the writes from before the election as unanswered. Even a good leader
+            // may never answer them.
             if let Some(writes) = self.writes.get() {
                 writes.clear_unanswered();
             }

@@ -1,8 +1,8 @@
 //! Tracks the operations that a Raft node has in progress, such as log writes. For each kind of
 //! operation, gauges report the number in progress and the age of the oldest, which reveals stalls.
 //!
-//! The node's own tasks report their operations in its [`Timeline`]. An operation that can end on any
-//! thread is tracked by [`Operations`].
+//! The node's own tasks report their operations in its [`Timeline`]. An operation that can end on
+//! any thread is tracked by [`Operations`].
 
 use super::registration::Registration;
 use crate::series::OPERATION_KINDS;
@@ -81,7 +81,8 @@ impl Kinds {
     fn publish(&self) {
         let all = self.read();
         let are_zero = all == [NOTHING; OPERATION_KINDS];
-        // Another node of the scope may have set the gauges, and a promoted group gets new ones.
+        // Skip the update only if nothing else can have changed the gauges. Another node in the
+        // scope may have set them, and a promoted group gets new ones.
         let is_only_writer =
             || self.scope.timelines.lock().len() == 1 && self.timeline.binding.handovers() == 0;
         let is_unchanged = are_zero && self.are_zero.load(Relaxed);
@@ -100,7 +101,8 @@ impl Kinds {
 }
 
 impl NodeOperations {
-    /// Registers the series for the kinds of operation that every node has, and for the kind `other`.
+    /// Registers the series for the kinds of operation that every node has, and for the kind
+    /// `other`.
     pub fn register(
         registration: &Registration,
         timeline: &Arc<Timeline>,

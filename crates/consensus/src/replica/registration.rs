@@ -1,4 +1,5 @@
-//! Where a replica is registered: in a scope with series of its own, or among the [groups](crate::groups) of a node.
+//! Where a replica is registered: in a scope with series of its own, or among the
+//! [groups](crate::groups) of a node.
 
 use crate::groups::{GroupScope, RowHandle};
 use crate::series::Series;
@@ -13,13 +14,15 @@ use tachometer_engine::{Collector, Error, Registry, WeakRegistry};
 pub(crate) struct Registration {
     /// The scope of `series`.
     registry: WeakRegistry,
-    /// The series of the replica unless it is promoted. The application may record in them too.
+    /// The series into which the replica records while it is not promoted. The application may
+    /// record into them too.
     pub series: Arc<Series>,
     row: Option<RowHandle>,
 }
 
 impl Registration {
-    /// `is_polled` says that only the replica's collectors can tell whether it has changed.
+    /// Registers a replica in `registry`, as a row if that is the scope of a group. `is_polled`
+    /// says that only the replica's collectors can tell whether it has changed.
     pub fn register(
         registry: &Registry,
         is_polled: bool,
@@ -44,7 +47,8 @@ impl Registration {
         self.row.is_some()
     }
 
-    /// Returns the `T` of all probes that set the same gauges.
+    /// Returns the one `T` that all probes with the same gauges share. A row shares it with no
+    /// other.
     pub fn common<T: Any + Default + Send + Sync>(&self) -> Arc<T> {
         match self.registry() {
             Some(registry) if !self.is_row() => attached(&registry, "", T::default),
@@ -52,8 +56,8 @@ impl Registration {
         }
     }
 
-    /// Calls `collect` before snapshots, while `owner` exists. The collectors of a row run only when
-    /// it needs them, and end with it.
+    /// Calls `collect` before snapshots, while `owner` exists. For a row, the scan calls it only
+    /// when needed, and the result is `None`, because the collector ends with the row.
     pub fn add_collector<T: Send + Sync + 'static>(
         &self,
         owner: &Arc<T>,
@@ -66,7 +70,8 @@ impl Registration {
         None
     }
 
-    /// Like [`Registration::add_collector`], for [`add_amending_collector`]. A row is amended while it is promoted.
+    /// Like [`Registration::add_collector`], for [`add_amending_collector`]. A row is amended while
+    /// it is promoted.
     pub fn add_amending_collector<T: Send + Sync + 'static>(
         &self,
         owner: &Arc<T>,

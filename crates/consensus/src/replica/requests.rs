@@ -20,22 +20,25 @@ pub enum Reply {
     Served,
     /// The client gets an error that is not its own fault, such as a timeout or a full disk.
     Failed,
-    /// The client is told to try another node. If it has waited for 50 ms or more, that duration is recorded.
+    /// The client is told to try another node. If it has waited for 50 ms or more, that duration is
+    /// recorded.
     Redirected,
     /// The request says nothing about the group: the client has made a mistake, or the node that
     /// forwarded the request reports it.
     Ignored,
-    /// The client has stopped waiting. That is no failure, but the request is late if the client has waited
-    /// for longer than the expected latency. The group is unserved if nearly all requests end like this.
+    /// The client has stopped waiting. That is no failure, but the request is late if the client
+    /// has waited for longer than the expected latency. The group is unserved if nearly all
+    /// requests end like this.
     Cancelled,
 }
 
-/// A request that is cancelled sooner has not waited, and would only lower the latencies.
+/// A request that is cancelled sooner than this gets no duration. It has hardly waited, and would
+/// only lower the latencies.
 const SHORTEST_WAIT_NS: u64 = 1_000_000;
 
 impl Reply {
-    /// Takes `Ok` for [`Served`](Self::Served) and each `Err` for [`Failed`](Self::Failed). This suits a
-    /// handler whose errors include neither redirects nor the mistakes of clients.
+    /// Takes `Ok` for [`Served`](Self::Served) and each `Err` for [`Failed`](Self::Failed). This
+    /// suits a handler whose errors include neither redirects nor the mistakes of clients.
     pub fn of<T, E>(result: &Result<T, E>) -> Reply {
         if result.is_ok() { Reply::Served } else { Reply::Failed }
     }
@@ -69,7 +72,8 @@ impl State {
 }
 
 impl Drop for State {
-    /// The collector ends with this, which can be long after the probe. What it last found must not stay.
+    /// Clears the counts of overdue requests. The collector ends when this state is dropped, which
+    /// can be long after the probe is, and its last values would otherwise stay exported.
     fn drop(&mut self) {
         self.timeline.summarize(|summary| {
             summary.requests = Clients::default();
@@ -86,7 +90,8 @@ impl Drop for State {
 ///
 /// Wrap the whole handler, on whichever node a request arrives, and say what its response means. A
 /// handler that panics has failed, and a future that is dropped before it is ready is
-/// [cancelled](Reply::Cancelled). The group pages if too many of its requests fail, are late or hang.
+/// [cancelled](Reply::Cancelled). The group pages if too many of its requests fail, are late or
+/// hang.
 ///
 /// ```
 /// use tachometer::facade::consensus::{Probe, Reply};
@@ -98,8 +103,8 @@ impl Drop for State {
 /// ```
 ///
 /// Requests have their own series, so this adds nothing to the proposals and the reads that a probe
-/// counts. Any thread can use it, and threads do not slow each other down. It takes no lock, and allocates
-/// only in a thread's first call.
+/// counts. Any thread can use it, and threads do not slow each other down. It takes no lock, and
+/// allocates only in a thread's first call.
 #[derive(Clone, Debug)]
 pub struct Requests(Option<Arc<State>>);
 
@@ -109,7 +114,8 @@ const READ: usize = 1;
 impl Requests {
     pub(crate) const OFF: Requests = Requests(None);
 
-    /// Clients still come after the node has stopped, so the requests have their own collector.
+    /// Creates the handle. It has a collector of its own, because clients still send requests after
+    /// the node has stopped.
     pub(crate) fn new(registration: &Registration, timeline: &Arc<Timeline>) -> Requests {
         timeline.connect(|parts| parts.has_requests = true);
         let open = |is_read| Open::new(Operation { timeline: timeline.clone(), is_read });
@@ -130,8 +136,8 @@ impl Requests {
         self.start(READ).end(handler(), reply)
     }
 
-    /// Like [`write`](Self::write), for an asynchronous handler. The write begins with this call. The
-    /// future does not borrow `self`, so it can be spawned.
+    /// Like [`write`](Self::write), for an asynchronous handler. The write begins with this call.
+    /// The future does not borrow `self`, so it can be spawned.
     pub fn write_async<T>(
         &self,
         handler: impl Future<Output = T>,
@@ -235,7 +241,8 @@ impl Drop for PendingRequest {
 }
 
 pin_project_lite::pin_project! {
-    /// An `async fn` would have room for the handler twice, and a handler can be large.
+    /// The future of a reported request. It is written by hand, because an `async fn` would reserve
+    /// room for the handler twice, and a handler can be large.
     struct Reported<F, R> {
         #[pin]
         handler: F,
@@ -257,7 +264,7 @@ impl<F: Future, R: FnOnce(&F::Output) -> Reply> Future for Reported<F, R> {
     #[inline]
     fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<F::Output> {
         let this = self.project();
-        // Hold the request on the stack meanwhile, so that a panic drops it as failed.
+        // Move the request to the stack while polling, so that a panic drops it as failed.
         let Some((mut request, reply)) = this.open.take() else {
             return this.handler.poll(context);
         };

@@ -1,4 +1,5 @@
-//! All series that a replica records into: its own, or those that the [groups](crate::groups) of a node share.
+//! All series that a replica records into: its own, or those that the [groups](crate::groups) of a
+//! node share.
 
 pub(crate) mod summary;
 
@@ -89,9 +90,11 @@ impl Series {
         Ok(series)
     }
 
-    /// Registers the series that many groups share. The handles of the `hidden` metrics work, but are not exported.
+    /// Registers the series that many groups share. The handles of the `hidden` metrics work, but
+    /// are not exported.
     pub fn register_shared(registry: &Registry, hidden: &[&str]) -> Result<Arc<Series>, Error> {
-        // These have the peers of all groups. Make room for as many as a family with one series for each holds.
+        // Raise the families' limit, because they hold the peers of all groups. Each family then
+        // has room for as many peers as one with a single series per peer has by default.
         let limit = configured_family_limit(registry).saturating_mul(MOST_SERIES_PER_PEER);
         Series::register_as(registry, &|metric| {
             hidden_if(metric.limit(limit), |name| hidden.contains(&name))
@@ -180,7 +183,8 @@ impl Series {
 
     /// Ends the series that need the sizes of entries.
     pub fn unregister_sizes(&self) {
-        // The next snapshot has the final value of an unregistered series.
+        // Set NaN first, because the next snapshot still shows an unregistered series with its
+        // final value.
         self.raft.log_bytes.set(f64::NAN);
         self.raft.log_bytes.unregister();
         self.raft.append_entries_sent_bytes.unregister();
@@ -220,7 +224,8 @@ impl MemberSeries {
         self.peer.get_or_init(|| Box::new(self.all.raft.peer(&self.name)))
     }
 
-    /// Returns the series of the link, which begin once the member `is_led` by this node.
+    /// Returns the series of the link. They are registered the first time that this node leads the
+    /// member, as `is_led` says.
     pub fn link(&self, is_led: bool) -> Option<&LinkSeries> {
         if !is_led {
             return self.link.get();

@@ -1,4 +1,4 @@
-//! What is known about a replica apart from its gauges, which a group among many does not have.
+//! A replica's state as plain data. A group that shares its series has no gauges to hold it.
 
 use super::{NO_LEADER, Series, id_as_gauge_value};
 use crate::time::Instant;
@@ -25,7 +25,8 @@ pub(crate) struct Summary {
     pub leader_changes: u32,
     pub votes_received: u64,
     pub is_member: bool,
-    /// Since when it has gone on campaigning after a failed election. This is known only among many groups.
+    /// Since when the replica has gone on campaigning after a failed election. This is set only for
+    /// a replica in `Groups`.
     pub campaigning_since: Option<Instant>,
     pub voters: usize,
     pub former_members: Vec<FormerMember>,
@@ -43,16 +44,19 @@ pub(crate) struct Summary {
     pub reads: Clients,
 }
 
-/// A node that is not in the membership, but whose replica may think so. It is known only among many groups.
+/// A node that is no longer a member, but whose replica may not know that. Only replicas in
+/// `Groups` track these.
 #[derive(Clone, Debug)]
 pub(crate) struct FormerMember {
     pub name: Arc<str>,
-    /// How often it has asked for a vote. If it has not, it has only just been removed, and may know that.
+    /// How often it has asked for a vote. With 0, it has only just been removed, and may well know
+    /// that.
     pub requests: u32,
-    /// The members that it does not know, and so does not ask. If one of them leads, this replica counts the group
-    /// instead. This is empty on all voters but one.
+    /// The members that it does not know, and so does not ask for votes. If one of them leads, this
+    /// replica counts the group as served in that leader's place. The list is empty on all voters
+    /// but one.
     pub unasked: Vec<Arc<str>>,
-    /// By then, it would have asked for a vote again.
+    /// When it is forgotten. If it still existed, it would have asked for a vote again by then.
     pub expires_at: Instant,
 }
 
@@ -70,7 +74,7 @@ pub(crate) struct Service {
     pub is_serving: bool,
     /// For how long the replica has had no quorum.
     pub quorum_absent: Option<Duration>,
-    /// Whether that is `None` only because of an ordinary election.
+    /// Whether `quorum_absent` is `None` only because the election is an ordinary one.
     pub is_electing: bool,
     pub is_loop_stalled: bool,
     /// For how long a commit or a client's write has been outstanding.
@@ -116,7 +120,8 @@ impl Summary {
         series.condition.failure_cause.set(self.failure.map_or(0, |failure| failure as u8).into());
     }
 
-    /// Sets those gauges of new `series` that no collector sets, or none for a node that has stopped.
+    /// Copies the summary into new `series` after a handover. It sets the gauges that no collector
+    /// sets, and those that none sets once the node has stopped.
     pub fn restore(&self, series: &Series) {
         let raft = &series.raft;
         raft.running.set(self.is_running.into());

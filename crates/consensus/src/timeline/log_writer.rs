@@ -16,7 +16,8 @@ pub(crate) struct LogWriter {
     uncommitted: Queue<Batch>,
     /// The index at which an append would continue the marked ones.
     next_index: Option<u64>,
-    /// A slow append that is durable, and since when. Its entries may be committed one by one.
+    /// The number of a slow append that is durable, and the moment at which it became so. It is
+    /// cached because its entries may be committed one by one.
     durable: Option<(u64, Moment)>,
 }
 
@@ -34,8 +35,8 @@ impl LogWriter {
         self.next_index.is_some()
     }
 
-    /// Returns rings in which another record can join the pending commits and `appends`, unless the
-    /// largest are full.
+    /// Returns the rings if they have room for one more record besides the pending commits and
+    /// `appends`. It grows them if needed, and returns `None` if the largest size is full.
     #[inline(always)]
     fn marks_with_capacity(timeline: &Timeline, appends: usize) -> Option<&Marks> {
         let marks = timeline.marks.get()?;
@@ -91,7 +92,8 @@ impl LogWriter {
     fn adjust(&mut self, timeline: &Timeline, is_gap: bool) {
         let Some(marks) = timeline.marks.get() else { return };
         if is_gap {
-            // The earlier marks are from another term, or from before a pause in recording.
+            // Start afresh after a gap in the indexes. The earlier marks are from another term, or
+            // from before a pause in recording.
             self.uncommitted = Queue::default();
             timeline.first_append.store(marks.appends.next_number(), Relaxed);
             timeline.first_commit.store(marks.commits.next_number(), Relaxed);

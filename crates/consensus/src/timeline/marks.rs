@@ -12,8 +12,8 @@ pub(super) struct Marks {
     pub max_pending: u64,
     /// The first index of each append, followed by its moment.
     pub appends: Ring<5>,
-    /// The moment at which each append became durable. One before the append is that of an older append.
-    /// It is pending while the append is known to be in progress.
+    /// The moment at which each append became durable. A moment before the append's own is left
+    /// over from an older append. A record is pending while its append is known to be in progress.
     pub durable: RecordSlots<4>,
     /// The words of each [`Commit`].
     pub commits: Ring<7>,
@@ -49,7 +49,8 @@ impl Marks {
 
     pub fn grown(&self, max_pending: u64) -> Marks {
         let slots = 2 * max_pending as usize;
-        // The flush of the next append may have its number already.
+        // Copy one slot more than there are appends, because the flush of the next append may
+        // already have its number.
         let durable = self.durable.grown(slots, self.appends.next_number() + 1);
         let (appends, commits) = (self.appends.grown(slots), self.commits.grown(slots));
         Marks { max_pending, appends, durable, commits }
@@ -58,7 +59,8 @@ impl Marks {
     /// Returns a write that was proposed when `append` began, and committed and applied at `step`.
     #[inline(always)]
     pub fn write(&self, append: u64, step: Moment) -> Option<Write> {
-        // The ring is read last, because it shows whether a later append has taken the record.
+        // Read `appends` after `durable`. If a later append has reused the slot meanwhile, the ring
+        // then has no record, and the result is `None`.
         let pending = Moment { at: Instant::NEVER, ..Moment::default() };
         let durable = self.durable.get(append)?.read().map_or(pending, Moment::from_words);
         let [_, appended @ ..] = self.appends.get(append)?;

@@ -1,17 +1,18 @@
-//! What a node is doing, and when it appended, committed and applied its recent batches as the leader.
+//! What a node is doing, and when it appended, committed and applied its recent batches as the
+//! leader.
 //!
 //! The task that calls the log marks appends and commits through a [`LogWriter`], and the task that
 //! calls the state machine marks applies. Both can be the same task. Whoever ends a write reads the
 //! marks. None of them locks or waits, and none needs an engine.
 //!
 //! The rings of appends and commits grow with the backlog, at most five times. At the largest size,
-//! the marks of the oldest batches, and so of the slowest, are the ones that stay. A further batch takes
-//! the times of the one before it, and is counted as a dropped timing. At most half of a ring is
-//! pending, so that a mark outlasts the apply until its clients have run. If a client is later still,
-//! the rings grow too.
+//! the marks of the oldest batches stay, because those are the slowest. A further batch takes the
+//! times of the one before it, and is counted as a dropped timing. At most half of a ring is
+//! pending, so that a mark is still there when the clients of an applied batch read it. If a client
+//! comes too late for that, the rings grow too.
 //!
-//! The marks are in primitives of the kernel, which return a whole mark or none. The plain atomics are
-//! relaxed: they only say where to look or when to grow, and publish nothing.
+//! The marks are in primitives of the kernel, which return a whole mark or none. The plain atomics
+//! are relaxed: they only say where to look or when to grow, and publish nothing.
 
 mod log_writer;
 mod marks;
@@ -42,22 +43,23 @@ use tachometer_catalogue::raft::Outcome;
 use tachometer_engine::adapter::probe::{Growing, Published, Record, Waiting};
 use tachometer_engine::adapter::{Ring, prefetch};
 
-/// The number of batches that can wait for their commit or their apply: at first, and at most. The rings of one
-/// among many groups start a size smaller.
+/// The number of batches that can wait for their commit or their apply: at first, and at most. The
+/// rings of a replica in `Groups` start one size smaller.
 const FIRST_PENDING: u64 = 16;
 const MOST_PENDING: u64 = 4_096;
 /// The factor between two sizes of the rings, and the number of sizes.
 const GROWTH: u64 = 4;
 const SIZES: usize = 6;
 
-/// The number of recent applies that are remembered once the other rings have grown, or a commit has been
-/// applied in parts. Before that, all rings have one length.
+/// The number of recent applies that are remembered once the other rings have grown, or a commit
+/// has been applied in parts. Before that, all rings have one length.
 const APPLY_SLOTS: usize = 128;
 
 /// The value of a field that holds no number.
 const NONE: u64 = u64::MAX;
 
-/// The timeline of one node.  What each entry changes is apart from what it only reads.
+/// The timeline of one node. The fields that each entry changes are kept apart from those that it
+/// only reads.
 #[derive(Debug)]
 #[repr(C, align(128))]
 pub(crate) struct Timeline {
@@ -78,9 +80,10 @@ pub(crate) struct Timeline {
     pub(crate) words: Words,
     pub sampling: Sampling,
     has_led: AtomicBool,
-    /// Set by a client whose marks were overwritten before it ran.
+    /// Asks for larger rings. It is set by a client whose marks were overwritten before it read
+    /// them.
     is_too_small: AtomicBool,
-    /// Whether clients end their own writes.
+    /// Whether clients report the ends of their own writes, and so read the marks.
     has_clients: AtomicBool,
     /// The size with which the rings start.
     first_pending: u32,
@@ -96,12 +99,13 @@ pub(crate) struct Timeline {
     next_to_apply: AtomicU64,
     /// The number of the commit in which the last apply began.
     last_applied_commit: AtomicU64,
-    /// The numbers of the first append and commit from which on the indexes only rise.
+    /// The numbers of the first append and the first commit since the last gap in the indexes. From
+    /// these on the indexes only rise, so the rings can be searched.
     first_append: AtomicU64,
     first_commit: AtomicU64,
     /// The range of indexes of each apply, followed by its moment. Only clients read it.
     applied: Growing<Ring<6>, 2>,
-    /// The first size is allocated when the node first leads.
+    /// The rings of appends and commits. They are allocated when the node first leads.
     marks: Growing<Marks, SIZES>,
     pub recorder: WriteRecorder,
     pub binding: SeriesBinding,
@@ -119,7 +123,7 @@ pub(crate) struct OpenWrites(pub Waiting);
 pub(crate) struct AppendNumber(pub u64);
 
 impl Timeline {
-    /// One among many groups has `symptoms`.
+    /// Creates a timeline that records into `series`. Only a replica in `Groups` has `symptoms`.
     pub(crate) fn new(series: &Arc<Series>, symptoms: Option<Arc<Symptoms>>) -> Timeline {
         let first_pending = if symptoms.is_some() { FIRST_PENDING / GROWTH } else { FIRST_PENDING };
         let timeline = Timeline {
@@ -192,8 +196,8 @@ impl Timeline {
         self.sampling.note_failure(Kind::Write, commands);
     }
 
-    /// Returns a number that changes with the work of a [`Node`](crate::consensus::Node) and its writes, or `None` while
-    /// any is in progress.
+    /// Returns a digest of the work of a [`Node`](crate::consensus::Node) and of its writes, which
+    /// changes when they advance. Returns `None` while any work is in progress.
     #[inline]
     pub fn progress(&self) -> Option<u64> {
         let (open, succeeded) = self.open_writes.0.counts();
@@ -275,7 +279,8 @@ impl Timeline {
         }
     }
 
-    /// Called when an append is durable. Any thread may call this, also before the append is marked.
+    /// Called when an append is durable. Any thread may call this, also before the append is
+    /// marked.
     #[inline]
     pub fn on_durable(&self, number: AppendNumber, now: Instant) {
         if let Some(record) = self.durable(number) {
@@ -283,14 +288,15 @@ impl Timeline {
         }
     }
 
-    /// Called when the entries at `indexes` are applied. Returns the marked ones that were not fully
-    /// applied before, or `None` if there are none.
+    /// Called when the entries at `indexes` are applied. Returns the marked ones that were not
+    /// fully applied before, or `None` if there are none.
     #[inline(always)]
     pub fn on_applied(&self, indexes: Range<u64>, now: Instant) -> Option<Applied<'_>> {
         let marks = self.marks.get()?;
         let Range { start, end } = marks.commits.numbers();
         let next = Some(self.next_to_apply.load(Relaxed)).filter(|next| *next != NONE);
-        // The clients of earlier commits were given up on.
+        // Skip the commits that the ring has lost, and those from before the last gap. Their writes
+        // are no longer timed.
         let next = next.unwrap_or(0).max(start).max(self.first_commit.load(Relaxed));
         if next == end {
             return None;
@@ -306,7 +312,9 @@ impl Timeline {
         Some(Applied { timeline: self, marks, next, end, moment, append: NONE, appended, durable })
     }
 
-    /// Returns the ring for an apply that begins in the commit with the number `commit`.
+    /// Returns the ring in which to mark an apply that begins in the commit with the number
+    /// `commit`. It grows the ring if that commit is applied in parts, or if the other rings have
+    /// grown.
     #[inline(always)]
     fn applies_with_capacity(&self, marks: &Marks, commit: u64) -> Option<&Ring<6>> {
         let Some(applies) = self.applied.get() else { return self.grow_applies() };

@@ -1,15 +1,18 @@
-//! The indexes and the counts that a [`Node`](crate::consensus::Node) publishes, and how they keep their order.
+//! The indexes and the counts that a [`Node`](crate::consensus::Node) publishes, and how they keep
+//! their order.
 //!
-//! An entry is appended, sent, acknowledged, committed and applied. The loop publishes each step in a
-//! [`Published`] word, before it records anything about that step in a counter or a histogram.
+//! An entry is appended, sent, acknowledged, committed and applied. The loop publishes each step in
+//! a [`Published`] word, before it records anything about that step in a counter or a histogram.
 //!
-//! - [`Progress::refresh`] gets the words in the opposite order, so none is beyond one that it depends on.
-//! - They are read again after the cut, and [amend](tachometer_engine::adapter::Amendments) the snapshot
-//!   if they have changed. So no counter or histogram is beyond them either.
+//! - [`Progress::refresh`] loads the words in the opposite order, so that no step appears ahead of
+//!   one that it depends on.
+//! - The words are read again after the cut, and [amend](tachometer_engine::adapter::Amendments)
+//!   the snapshot if they have changed. So no counter or histogram is ahead of them either.
 //!
-//! Both need an upper bound that does not fall below what was read. A log is never cut below its commit
-//! index. It is cut below an acknowledged index only once its node has ceased to lead, and a change of
-//! role, like a restart, holds the lock that the reader holds.
+//! Both arguments need the log's end not to fall below an index that was already read. A log is
+//! never truncated below its commit index. It is truncated below an acknowledged index only once
+//! its node has ceased to lead. That cannot happen during a reading, because a change of role, like
+//! a restart, takes the lock that the reader holds.
 
 use crate::recording::member::Member;
 use std::sync::Arc;
@@ -19,7 +22,8 @@ use tachometer_engine::adapter::probe::Published;
 /// The value of `Words::committed` until a commit index is reported.
 pub(crate) const UNKNOWN: u64 = u64::MAX;
 
-/// What a node publishes with plain stores. The flags are relaxed, because each stands alone.
+/// What a node publishes with plain stores. The flags are relaxed, because none of them publishes
+/// other data.
 #[derive(Debug, Default)]
 #[repr(C)]
 pub(crate) struct Words {
@@ -33,11 +37,11 @@ pub(crate) struct Words {
     pub knows_progress: AtomicBool,
     /// Whether the application has declared the group idle.
     pub is_idle: AtomicBool,
-    /// The end of the entries that have been in the log since the role last changed. A leader that
-    /// appends no entry of its own need not commit those.
+    /// The index after the entries that were already in the log when the role last changed. A
+    /// leader that appends no entry of its own need not commit those.
     pub inherited_end: Published,
-    /// The number of nodes that have started. A node may start before its predecessor is dropped, so this
-    /// tells it whether it is still the newest. Relaxed: it changes under the probe's lock.
+    /// The number of nodes that have started. A node may start before its predecessor is dropped,
+    /// so this tells it whether it is still the newest. Relaxed: it changes under the probe's lock.
     pub starts: AtomicU64,
 }
 
@@ -85,7 +89,7 @@ pub(crate) enum Change {
     Indexes,
 }
 
-/// Returns `true` if `value` is new.
+/// Stores `value`, and returns `true` if it differs from the old one.
 fn replace<T: PartialEq + Copy>(place: &mut T, value: T) -> bool {
     std::mem::replace(place, value) != value
 }
@@ -93,7 +97,7 @@ fn replace<T: PartialEq + Copy>(place: &mut T, value: T) -> bool {
 impl Progress {
     /// Reads the words again. This allocates only for a new member.
     pub fn refresh(&mut self, words: &Words, members: &[(u64, Arc<Member>)]) -> Change {
-        // Time between two loads would show as lag, so allocate first.
+        // Allocate before the first load, because any time between two loads would show as lag.
         let peers_before = self.peers.len();
         self.peers.resize(members.len(), PeerProgress::default());
         let mut has_moved = replace(&mut self.applied, words.applied.get());

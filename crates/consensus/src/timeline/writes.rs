@@ -1,4 +1,5 @@
-//! Finds the stages of a client's write in the timeline's marks, on whichever thread the write ends.
+//! Finds the stages of a client's write in the timeline's marks, on whichever thread the write
+//! ends.
 
 use super::marks::Commit;
 use super::{MOST_PENDING, NONE, Timeline};
@@ -12,8 +13,9 @@ use tachometer_catalogue::raft::Outcome;
 const MIN_LISTED_FAILURE_NS: u64 = MS;
 
 impl Timeline {
-    /// Counts, times and lists a client's write, which has succeeded with the entry at `index`. Each of its
-    /// `parts` has an arrival and a number of commands. If they are only a sample, `commands` is the total.
+    /// Counts, times and lists a client's write, which has succeeded with the entry at `index`.
+    /// Each of its `parts` has an arrival and a number of commands. If they are only a sample,
+    /// `commands` is the total.
     #[inline(always)]
     pub fn on_write_succeeded(
         &self,
@@ -39,7 +41,8 @@ impl Timeline {
         recorder.list(&recorder.since(earliest, timing), index);
     }
 
-    /// Like [`Timeline::on_write_succeeded`], but looks for the stages only if a part is not skipped.
+    /// Like [`Timeline::on_write_succeeded`], but looks for the stages only if a part is not
+    /// skipped.
     #[inline(never)]
     fn on_sampled_write(
         &self,
@@ -50,7 +53,7 @@ impl Timeline {
         commands: Option<u64>,
     ) {
         let (recorder, now, mut earliest, mut timing) = (&self.recorder, now(), arrived, None);
-        // Count first, so that the histogram is never ahead.
+        // Count the writes before timing them, so that the histogram is never ahead of the counter.
         if let Some(commands) = commands {
             recorder.count(Outcome::Ok, commands);
         }
@@ -86,8 +89,8 @@ impl Timeline {
         self.list_failure(proposed, arrived, now());
     }
 
-    /// Returns the timing of the successful write at `index` that ends `now`. It begins when the write
-    /// was `proposed`, or else at its append, but not before its request `arrived`.
+    /// Returns the timing of the successful write at `index` that ends `now`. It begins when the
+    /// write was `proposed`, or else at its append, but not before its request `arrived`.
     #[inline]
     pub(super) fn time_write(
         &self,
@@ -103,8 +106,8 @@ impl Timeline {
         timing.unwrap_or_else(|| self.time_any(index, proposed, arrived, now))
     }
 
-    /// Returns the timing of the write at `index` from its append on, if it is in the latest commit and
-    /// that has been applied at once.
+    /// Returns the timing of the write at `index` from its append on. This is the fast path, for a
+    /// write that is in both the latest commit and the latest apply.
     #[inline(always)]
     fn time_latest(&self, index: u64, now: Instant) -> Option<Timing> {
         let (marks, applies) = (self.marks.get()?, self.applied.get()?);
@@ -126,7 +129,8 @@ impl Timeline {
         now: Instant,
     ) -> Timing {
         let ended = self.moment(now);
-        // Nothing is known about an entry that another leader appended.
+        // Without a recorded proposal, start at the arrival. The marks may have nothing on the
+        // entry, for example if another leader appended it.
         let start = proposed.unwrap_or(Moment { at: arrived, ..ended });
         Timing::of(&match self.find_write(index, ended).filter(|write| write.applied.at >= arrived)
         {
@@ -136,8 +140,9 @@ impl Timeline {
         })
     }
 
-    /// Lists a write that has failed or was cancelled, with the stage that it had reached. It is taken
-    /// to be in the first append after its arrival, unless that was applied without it.
+    /// Lists a write that has failed or was cancelled, with the stage that it had reached. Its
+    /// entry is assumed to be in the first append after its arrival, unless that append was already
+    /// applied.
     #[cold]
     pub(super) fn list_failure(&self, proposed: Option<Moment>, arrived: Instant, now: Instant) {
         if (now - arrived).ns() < MIN_LISTED_FAILURE_NS {
@@ -176,7 +181,9 @@ impl Timeline {
             self.is_too_small.store(true, Relaxed);
             return None;
         };
-        // An entry beyond the commit has no mark if the rings were full, and otherwise is not committed.
+        // The entry is beyond the last commit before it. If the rings have reached their largest
+        // size, its mark was dropped, and that commit's times stand in. Otherwise it is not
+        // committed.
         if index >= end && marks.max_pending < MOST_PENDING {
             return None;
         }
@@ -197,12 +204,14 @@ impl Timeline {
         let (count, [_, _, applied @ ..]) =
             applies.newest().take_while(is_later).enumerate().last()?;
         let (applied, held) = (Moment::from_words(applied), applies.numbers());
-        // It is the first apply of the entry if the ring has lost none, or still has an earlier one.
+        // The apply that was found is the entry's first if the ring has lost no record, or still
+        // has an earlier one.
         let is_exact = held.start == 0 || count as u64 + 1 < held.end - held.start;
         if is_exact {
             return Some(applied);
         }
-        // The apply may be older than all that are remembered. It took at most the state machine's time.
+        // The entry's apply may have left the ring. Estimate it from the time for which the state
+        // machine was busy since the commit, which is an upper bound.
         self.recorder.dropped_timings.inc();
         let [_, _, busy, _] = committed.until(applied);
         Some(Moment { at: committed.at + busy, machine: applied.machine, ..committed })

@@ -1,11 +1,11 @@
-//! Decides whether this node's own writes or executions hold it up. The others' messages may then wait in
-//! its queue, so that their absence shows nothing.
+//! Decides whether this node's own writes or executions hold it up. The other validators' messages
+//! may then be waiting in its queue, so it must not count them as missing.
 
 use std::time::Duration;
 use tachometer_catalogue::hotstuff2::limits;
 
-/// After a slow operation, the node stays held up for this many timeouts and [`TIME_TO_CATCH_UP`]. A view
-/// is judged only once the next has ended.
+/// After a slow operation, the node counts as held up for this many timeouts plus
+/// [`TIME_TO_CATCH_UP`]. Two are needed, because a view is judged only once the next has ended.
 const VIEWS_TO_JUDGE: u32 = 2;
 const TIME_TO_CATCH_UP: Duration = Duration::from_secs(1);
 
@@ -16,12 +16,13 @@ pub(super) enum Operation {
 }
 
 pub(super) struct Delays {
-    /// The shortest timeout since the last commit. Timeouts that grow in a halt must not excuse its cause.
+    /// The shortest timeout of a view since the last commit. Timeouts grow during a halt, and using
+    /// those would excuse the slow operation that causes it.
     timeout: Duration,
     has_view_since_commit: bool,
     /// When the oldest unfinished [`Operation`] of each kind began.
     began_at: [Option<Duration>; 2],
-    /// The time after which one is overdue.
+    /// The time after which each kind of [`Operation`] is overdue.
     limits: [Duration; 2],
     held_up_until: Duration,
 }
@@ -45,7 +46,8 @@ impl Default for Delays {
 }
 
 impl Delays {
-    /// Returns the timeout from which the limits now follow.
+    /// Called when a view with this `timeout` begins. Returns the timeout from which the limits are
+    /// now derived.
     pub fn on_view(&mut self, timeout: Duration) -> Duration {
         // Only the first view after a commit may raise the timeout.
         let is_raised = timeout > self.timeout && !self.has_view_since_commit;

@@ -7,12 +7,12 @@ use tachometer_catalogue::hotstuff2::{
 };
 use tachometer_engine::{Counter, Gauge, LabelEnum};
 
-/// A validator does not vote if it has missed this many votes in a row.
+/// A validator counts as not voting once it has missed this many votes in a row.
 const VOTES_IN_A_ROW: u32 = 3;
-/// It misses many votes if it has missed this many of the last 32.
+/// A validator counts as missing many votes once it has missed this many of its last 32.
 const MANY_VOTES: u32 = 10;
 const PROPOSALS_IN_A_ROW: u32 = 2;
-/// The failed views between two commits for which one leader can be the excuse.
+/// Between two commits, at most this many failed views can be excused by the absence of one leader.
 pub(super) const EXCUSES_PER_LEADER: u32 = 6;
 const MISBEHAVIOR_MEMORY: Duration = Duration::from_secs(300);
 
@@ -22,20 +22,24 @@ pub(super) type ViewSet = u128;
 pub(super) struct Member {
     name: String,
     power: u64,
-    /// It has no duties before this view.
+    /// The first view in which the validator has duties.
     pub first_view: u64,
-    /// The views with its final vote for the block, its signature in a certificate, and its vote to skip.
+    /// The views with its final vote for the block, its signature in a certificate, and its vote to
+    /// skip.
     pub voted: ViewSet,
     pub signed: ViewSet,
     pub skipped: ViewSet,
-    /// The views with its vote in an earlier phase, which shows only that it is there.
+    /// The views in which it voted in an earlier phase. Such a vote shows that it is present, but
+    /// does not fulfil its duty.
     pub prevoted: ViewSet,
-    /// The failed views that it would explain, since enough succeeded in a row for a commit.
+    /// The number of failed views that its absence would explain, since enough views last succeeded
+    /// in a row for a commit.
     pub excuses: u32,
     /// Whether it is this node, and commits blocks without entering their views.
     pub only_follows: bool,
-    /// A bit for each of its last votes, the newest lowest, which is set if it was missed. An outage
-    /// counts only up to [`VOTES_IN_A_ROW`], so that it ends with the next vote.
+    /// One bit for each of its last votes, set if the vote was missed, with the newest in the
+    /// lowest bit. A run of misses sets at most [`VOTES_IN_A_ROW`] bits, so that the validator is
+    /// cleared by its first vote after an outage.
     recent_misses: u32,
     /// The proposals that it has missed since its last one, and since its last vote.
     proposal_streak: u32,
@@ -81,7 +85,8 @@ impl Member {
         }
     }
 
-    /// A validator that had no power starts afresh in `first_view`, whatever it missed before.
+    /// Sets the validator's power. If it had none, its earlier misses are forgotten, and its duties
+    /// begin in `first_view`.
     fn set_power(&mut self, power: u64, first_view: u64) {
         if std::mem::replace(&mut self.power, power) == 0 {
             self.first_view = first_view;
@@ -102,7 +107,8 @@ impl Member {
     }
 
     pub fn on_vote(&mut self) {
-        // A validator that is back need not wait for its next turn to be cleared.
+        // When an absent validator votes again, forget its missed proposals. It should not have to
+        // wait for its next turn as the leader to be cleared.
         if self.is_absent() || self.silent_streak >= PROPOSALS_IN_A_ROW {
             self.proposal_streak = 0;
         }
@@ -171,7 +177,8 @@ impl Power {
         self.part == 0
     }
 
-    /// Whether it is more than the faulty validators may have.
+    /// Whether this is over a third of the power, which is more than the faulty validators may
+    /// have.
     pub fn exceeds_third(self) -> bool {
         3 * self.part > self.total
     }
@@ -189,7 +196,8 @@ impl Power {
 #[derive(Clone, Copy)]
 pub(super) struct Responders {
     view: ViewSet,
-    /// Whether the answers are votes to skip, which all should receive, rather than any votes.
+    /// Whether only votes to skip the view count as answers. Those are sent to all validators, so a
+    /// missing one is meaningful. Otherwise any vote counts.
     pub is_of_skips: bool,
 }
 
@@ -206,13 +214,15 @@ impl Responders {
         (member.skipped | if self.is_of_skips { 0 } else { member.supported() }) & self.view != 0
     }
 
-    /// Whether too many have answered for this node to be cut off, and too few for the chain to go on.
+    /// Whether over a third of the power has answered, so that this node is not cut off, but less
+    /// than a quorum, so that the chain cannot go on.
     pub fn lacks_quorum(self, members: &Members) -> bool {
         let heard = members.heard(|it| self.has(it));
         heard.exceeds_third() && !heard.is_quorum()
     }
 
-    /// Returns the share of the power that has answered, unless the answers may have gone elsewhere.
+    /// Returns the share of the power that has answered, or `None` if the answers may have been
+    /// sent to another node.
     pub fn share(self, members: &Members) -> Option<f64> {
         let heard = members.heard(|it| self.has(it));
         (self.is_of_skips || heard.exceeds_third()).then(|| heard.share())
@@ -275,7 +285,7 @@ impl Members {
         Power { part: counted.map(|it| u128::from(it.power)).sum(), total: self.total }
     }
 
-    /// Like [`power`](Self::power), but a node that hears only itself hears nothing.
+    /// Like [`power`](Self::power), but returns zero if this node is the only one that it hears.
     pub fn heard(&self, is_heard: impl Fn(&Member) -> bool) -> Power {
         let own = self.own.map(|own| &self.all[own]).filter(|own| is_heard(own));
         let power = self.power(&is_heard);
@@ -283,20 +293,22 @@ impl Members {
         if is_alone { Power { part: 0, ..power } } else { power }
     }
 
-    /// Sets the gauges. The `responders` of the current view say more than the views before.
+    /// Sets the gauges. If the current view is overdue, its `responders` decide who is absent,
+    /// instead of the earlier views.
     pub fn publish(
         &self,
         now: Duration,
         responders: Option<Responders>,
         metrics: &ParticipationMetrics,
     ) {
-        // One who has voted for the block may still be waiting for it, so the wholly silent come first.
+        // First try blaming only the validators that sent no vote at all. One that has voted for
+        // the block may not vote to skip because it is still waiting for that block.
         let any_votes = responders
             .filter(|it| it.lacks_quorum(self))
             .map(|it| Responders { is_of_skips: false, ..it });
         let responders = any_votes.into_iter().chain(responders).find(|it| it.lacks_quorum(self));
-        // Absent leaders are not the reason for a halt if the views of the others fail as well. They
-        // must explain over two thirds of the failures, so each of the others counts twice against them.
+        // Blame a halt on absent leaders only if they explain over two thirds of the failed views.
+        // So each failure of a leader that is present counts twice against them.
         let blame =
             |it: &Member| i64::from(it.excuses) * if it.misses_proposals() { 1 } else { -2 };
         let may_block = self.all.iter().map(blame).sum::<i64>() > 0;
@@ -306,13 +318,16 @@ impl Members {
         self.all.iter().for_each(|it| it.state.set(conduct(it).value()));
         let (own, own_power) = match self.own_with_power() {
             Some(own) => (conduct(own), own.power as f64 / self.total as f64),
-            // A chain jails a validator for its misses, which has not mended their cause.
+            // A node that has lost its power keeps paging. A chain jails a validator for its
+            // misses, and that does not mend their cause.
             None if self.had_power => (Conduct::DoesNotVote, 0.0),
             None => (Conduct::Outside, 0.0),
         };
         metrics.own_state.set(own.value());
         metrics.own_power.set(own_power);
-        // This node collects no votes while the leader before it is dead, so only proposals show that.
+        // Also count a validator as absent if it misses its proposals and no vote of it is seen. If
+        // it is the leader before this node, this node collects no votes, and only the proposals
+        // show its absence.
         let is_unheard =
             |it: &Member| responders.is_none() && it.silent_streak >= PROPOSALS_IN_A_ROW;
         metrics

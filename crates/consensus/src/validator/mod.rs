@@ -1,9 +1,10 @@
 //! The calls for protocols whose leader rotates.
 //!
-//! The loop owns all state, and sets the gauges itself, so a loop that hangs accuses nobody. [`views`]
-//! keeps who was seen in the recent views, and judges each one once its late votes are in. [`members`]
-//! turns those judgements into each validator's conduct. [`progress`] decides when a commit is overdue,
-//! which alone needs a collector. [`delays`] decides when the node is too slow to judge the others.
+//! The loop owns all state, and sets the gauges itself, so a loop that hangs accuses nobody.
+//! [`views`] keeps who was seen in the recent views, and judges each view once its late votes are
+//! in. [`members`] turns those judgements into each validator's conduct. [`progress`] decides when
+//! a commit is overdue, and is the only part with a collector. [`delays`] decides when the node is
+//! too slow to judge the others.
 
 mod delays;
 mod members;
@@ -47,36 +48,40 @@ const TRAILING_COMMITS: u64 = 64;
 /// # Ok::<(), tachometer::Error>(())
 /// ```
 ///
-/// A validator is identified by its position in the last [`set_validators`](Self::set_validators). A
-/// quorum is over two thirds of the power. The node counts as stopped when this is dropped, which pages.
+/// A validator is identified by its position in the last [`set_validators`](Self::set_validators).
+/// A quorum is over two thirds of the power. The node counts as stopped when this is dropped, which
+/// pages.
 ///
-/// Within an epoch, the calls take no lock and do not allocate, once the thread has recorded each series.
-/// Ticks and the calls that begin or fail a view visit each validator.
+/// Within an epoch, the calls take no lock and do not allocate, once the thread has recorded each
+/// series. Ticks and the calls that begin or fail a view visit each validator.
 ///
 /// # When a commit is overdue
 ///
 /// A commit is overdue after 7 s, or 3 s after the view's timeout if that is later. A node has a
-/// minute for its first, unless it sees the others wait for a quorum after view 1. Failed views
-/// extend the time while their leaders have at most a third of the power: up to 16 views and 6 for
-/// one leader, or 4 if no quorum is seen to skip them.
+/// minute for its first commit, unless it sees the others wait for a quorum after view 1.
+///
+/// Failed views extend the time, as long as their leaders together have at most a third of the
+/// power. At most 16 views do so, and at most 6 for one leader. A view in which no quorum is seen
+/// counts as four.
 ///
 /// # What counts as a miss
 ///
-/// This node's own vote is due in each view that it skips, or that had a block or a commit and did
-/// not fail. Another's counts as missed only in a view whose votes came to this node, and a
-/// proposal only while this node hears the others. A vote has until the end of the next view and at
-/// least a second to arrive, but at most 96 views. Missing from a certificate counts for nothing. A
-/// vote to skip a view that fails is a miss only from the third leader in a row, because a leader
-/// can withhold its proposal.
+/// This node's own vote is due in each view that it skips, and in each that had a block or a commit
+/// and did not fail. Another validator's vote counts as missed only in a view whose votes came to
+/// this node. A proposal counts as missed only while this node hears the others.
+///
+/// A vote has until the end of the next view and at least a second to arrive, but at most 96 views.
+/// A missing signature in a certificate is not a miss. A vote to skip a view that fails is a miss
+/// only from the third failed leader in a row, because a leader can withhold its proposal.
 ///
 /// A validator is behind if it lacks more than 5 of the blocks that a visible peer had 20 s ago.
-/// One that syncs pages after five blocks beyond its last view's timeout. One that has just started
-/// has a minute, unless it is behind. One that keeps restarting without a commit pages too, as does
-/// one that is gone from its scrape target.
+/// One that only syncs blocks pages once it has committed five after its last view timed out. One
+/// that has just started has a minute, unless it is behind. One that keeps restarting without a
+/// commit pages too, as does one that is gone from its scrape target.
 ///
 /// A write holds the node up if it takes over a fifth of the shortest timeout since the last
-/// commit, and an execution if it takes over half, but never within 100 and 250 ms. A shorter one
-/// does not count as slow, and is not given as a cause.
+/// commit, and over 100 ms. An execution does if it takes over half of that timeout, and over
+/// 250 ms. A shorter operation does not count as slow, and is not given as a cause.
 pub struct Validator {
     name: String,
     node: Node,
@@ -89,7 +94,8 @@ pub struct Validator {
     progress: Progress,
     delays: Delays,
     height: Option<u64>,
-    /// The height at which an epoch restarted the views, until it is clear whether the heights restart too.
+    /// The height at which a new epoch restarted the views. It is kept until it is clear whether
+    /// the heights restart too.
     restart_height: Option<u64>,
     /// When the first of the consecutive failed views timed out.
     failing_since: Option<Duration>,
@@ -104,13 +110,14 @@ tachometer_engine::debug! { Validator { name, height } }
 impl Validator {
     /// Registers the series of the node that is called `name` among the validators.
     ///
-    /// If the process has several nodes, give each a [scope](Registry::scope) with the label `replica`.
-    /// To restart a node, drop its `Validator` first, and then register another.
+    /// If the process has several nodes, give each a [scope](Registry::scope) with the label
+    /// `replica`. To restart a node, drop its `Validator` first, and then register another.
     ///
     /// # Errors
     /// See [`ConsensusMetrics::register`].
     pub fn register(registry: &Registry, name: impl Display) -> Result<Validator, Error> {
-        // A validator has series of its own, even in the scope of one of `Groups`.
+        // Use a nested scope, so that a validator has series of its own even if `registry` is the
+        // scope of a group in `Groups`.
         let registry = &registry.scope::<&str, &str>([])?;
         let participation = ParticipationMetrics::register(&giving_way(registry))?;
         let consensus = ConsensusMetrics::register(registry)?;
@@ -139,8 +146,8 @@ impl Validator {
         Ok(validator)
     }
 
-    /// Reports the distinct name and the voting power of each validator, at the start and in each new
-    /// epoch. Those that stay keep their records. This locks and allocates.
+    /// Reports the distinct name and the voting power of each validator, at the start and in each
+    /// new epoch. Those that stay keep their records. This locks and allocates.
     ///
     /// If this node had power and now has none, it pages until it has some again, or
     /// [unregisters](Self::unregister).
@@ -155,8 +162,9 @@ impl Validator {
 
     /// Reports that this node has entered `view`, and will give up on its `leader` after `timeout`.
     ///
-    /// Number the views consecutively: once it commits, this node has missed its vote in any that it skips.
-    /// A view that is not later than the last is ignored, except that an epoch's first may be lower.
+    /// Number the views consecutively. Once this node has committed a block, each view that it
+    /// skips counts as a missed vote. A view that is not later than the last is ignored, except
+    /// that an epoch's first may be lower.
     pub fn view_began(&mut self, view: u64, leader: usize, timeout: Duration) {
         if !self.views.is_new(view, &self.members) {
             return;
@@ -166,8 +174,8 @@ impl Validator {
             self.restart_height = self.height;
         }
         let has_skipped = self.views.current().is_some_and(|last| view.saturating_sub(last) > 1);
-        // A node that replays its log has not missed the views before those that it kept, nor has an
-        // idle one.
+        // The skipped views are not missed votes if the node has not committed yet, and so is
+        // replaying its log, or if the chain was idle.
         if has_skipped && (self.height.is_none() || self.views.is_idle()) {
             self.views.clear(&mut self.members);
         }
@@ -186,11 +194,12 @@ impl Validator {
         self.publish(now);
     }
 
-    /// Like [`view_began`](Self::view_began), for a protocol that counts rounds from 0 within each height, as
-    /// Tendermint does. Use only one of the two. [`view_of`](Self::view_of) gives the view for the other calls.
+    /// Like [`view_began`](Self::view_began), for a protocol that counts rounds from 0 within each
+    /// height, as Tendermint does. Use only one of the two. [`view_of`](Self::view_of) gives the
+    /// view for the other calls.
     ///
-    /// A round has failed if another of its height begins. An earlier round is ignored, except that an
-    /// epoch's first height may be lower.
+    /// A round has failed if another of its height begins. An earlier round is ignored, except that
+    /// an epoch's first height may be lower.
     ///
     /// ```
     /// use std::time::Duration;
@@ -223,8 +232,9 @@ impl Validator {
         self.view_began(view, leader, timeout);
     }
 
-    /// Returns the view of a round, if this node calls [`round_began`](Self::round_began). The round may be a
-    /// recent one, or one that has not begun yet. The number has no meaning on other nodes.
+    /// Returns the view of a round, if this node calls [`round_began`](Self::round_began). The
+    /// round may be a recent one, or one that has not begun yet. The number has no meaning on other
+    /// nodes.
     pub fn view_of(&self, height: u64, round: u64) -> u64 {
         self.rounds.view(height, round)
     }
@@ -253,35 +263,37 @@ impl Validator {
         }
     }
 
-    /// Reports a final vote for the block of `view`, such as a precommit, that this node has sent or
-    /// received. It fulfils the validator's duty, so report earlier phases with [`prevoted`](Self::prevoted).
+    /// Reports a final vote for the block of `view`, such as a precommit, that this node has sent
+    /// or received. It fulfils the validator's duty, so report earlier phases with
+    /// [`prevoted`](Self::prevoted).
     ///
-    /// Always report this node's own votes. Report those of others only if that includes the ones that
-    /// arrive after the quorum, or else the slowest validators seem absent.
+    /// Always report this node's own votes. Report those of others only if that includes the ones
+    /// that arrive after the quorum, or else the slowest validators seem absent.
     pub fn voted(&mut self, view: u64, validator: usize) {
         let Some(validator) = self.checked(validator) else { return };
         self.members.all[validator].voted |= self.views.bit(view);
         self.count_vote(validator);
     }
 
-    /// Like [`voted`](Self::voted), for a phase before the last, such as a prevote. It shows who is left in
-    /// a halt. A validator that casts only these misses its votes.
+    /// Like [`voted`](Self::voted), for a phase before the last, such as a prevote. It shows who is
+    /// left in a halt. A validator that casts only these misses its votes.
     pub fn prevoted(&mut self, view: u64, validator: usize) {
         let Some(validator) = self.checked(validator) else { return };
         self.members.all[validator].prevoted |= self.views.bit(view);
         self.count_vote(validator);
     }
 
-    /// Reports a vote to give up on `view`, such as a timeout, nullify or nil vote, that this node has sent
-    /// or received. These show who is left in a halt. Report them only if they are sent to all validators.
+    /// Reports a vote to give up on `view`, such as a timeout, nullify or nil vote, that this node
+    /// has sent or received. These show who is left in a halt. Report them only if they are sent to
+    /// all validators.
     pub fn voted_to_skip(&mut self, view: u64, validator: usize) {
         if let Some(validator) = self.checked(validator) {
             self.members.all[validator].skipped |= self.views.bit(view);
         }
     }
 
-    /// Reports a certificate of the final votes for the block of `view`, with those of its `signers` that
-    /// are known. They have voted, and nothing follows about the others.
+    /// Reports a certificate of the final votes for the block of `view`, with those of its
+    /// `signers` that are known. They have voted, and nothing follows about the others.
     pub fn certified(&mut self, view: u64, signers: impl IntoIterator<Item = usize>) {
         let bit = self.views.bit(view);
         for signer in signers {
@@ -294,10 +306,11 @@ impl Validator {
         }
     }
 
-    /// Reports that this node has committed one block. A `height` that has not risen is ignored, unless
-    /// an epoch has just restarted both the views and the heights.
+    /// Reports that this node has committed one block. A `height` that has not risen is ignored,
+    /// unless an epoch has just restarted both the views and the heights.
     pub fn committed(&mut self, height: u64) {
-        // A view has at most one block, so a height beyond the views is a trailing one of the former epoch.
+        // A view has at most one block. So a height that exceeds the view number cannot be from a
+        // restarted epoch, and is a trailing commit of the former one.
         let may_be_new = self.views.current().is_some_and(|view| height <= view.saturating_add(1));
         let restarts = Some(height) < self.restart_height && may_be_new;
         self.restart_height.take_if(|it| restarts || height.saturating_sub(*it) > TRAILING_COMMITS);
@@ -323,15 +336,15 @@ impl Validator {
         self.consensus.safety_violations.at(kind).inc();
     }
 
-    /// Reports that the loop runs. Call it at least once a second, also while no view ends. After the
-    /// first tick, a loop without one for 3 s is stuck.
+    /// Reports that the loop runs. Call it at least once a second, also while no view ends. After
+    /// the first tick, a loop without one for 3 s is stuck.
     pub fn tick(&mut self) {
         self.node.show_tick();
         self.publish(self.progress.now());
     }
 
-    /// Reports that the chain has nothing to commit. No block is due until the next view begins, and the
-    /// loop may stop ticking.
+    /// Reports that the chain has nothing to commit. No block is due until the next view begins,
+    /// and the loop may stop ticking.
     pub fn idle(&mut self) {
         self.node.idle();
         self.views.on_idle();
@@ -404,7 +417,8 @@ impl Validator {
         self.members.is_held_up = self.delays.is_held_up(now);
         self.views.judge_due(now, &mut self.members);
         let responders = self.views.overdue_responders(now, &self.members);
-        // The validators of a new chain wait for each other in its first view.
+        // End the allowance for the start if the others are seen to wait for a quorum. View 1 does
+        // not count, because the validators of a new chain wait for each other in it.
         if self.views.current() > Some(1)
             && responders.is_some_and(|it| it.is_of_skips && it.lacks_quorum(&self.members))
         {

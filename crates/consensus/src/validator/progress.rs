@@ -1,7 +1,8 @@
 //! Decides when the next commit is overdue.
 //!
-//! Each commit sets a deadline. A view moves it to just after its own timeout, for as long as a pipeline
-//! that fills, or the failed leaders that a chain tolerates, explain why nothing was committed.
+//! Each commit sets a deadline for the next. A new view extends the deadline to just after its own
+//! timeout, but only while the lack of commits has an explanation: the pipeline is still filling,
+//! or the views have failed under leaders whose absence the chain tolerates.
 
 use super::members::{EXCUSES_PER_LEADER, Members};
 use super::views::Failure;
@@ -12,21 +13,22 @@ use tachometer_catalogue::hotstuff2::ParticipationMetrics;
 use tachometer_engine::adapter::add_weak_collector;
 use tachometer_engine::{Registry, Stamp};
 
-/// No shorter gap between commits is a halt.
+/// A gap between commits that is shorter than this is never a halt.
 const SHORTEST_HALT: Duration = Duration::from_secs(7);
-/// The time for the first commit, and for each one before the first view.
+/// The time that is allowed for the first commit, and for each commit before the first view.
 const STARTUP: Duration = Duration::from_secs(60);
 /// The time that a view change may take.
 const VIEW_CHANGE: Duration = Duration::from_secs(3);
 /// The successful views in a row that a commit may need.
 const PIPELINE: u32 = 4;
-/// The failed views that can be excused. One in which no quorum was seen counts as several, because a
-/// node that is cut off has those too.
+/// The number of failed views that can be excused between two commits. A view in which no quorum
+/// was seen uses up several excuses, because a node that is cut off sees such views too.
 const EXCUSES: u32 = 16;
 const EXCUSES_WITHOUT_QUORUM: u32 = 4;
 
-/// What the collector reads. Times are nanoseconds since `started`. All accesses are relaxed: the words
-/// publish nothing else, and a mix of old and new ones lasts for one snapshot, which fires no alert.
+/// What the collector reads. Times are nanoseconds since `started`. All accesses are relaxed: the
+/// words publish nothing else, and a mix of old and new ones lasts for one snapshot, which fires no
+/// alert.
 struct Shared {
     started: Stamp,
     committed_ns: AtomicU64,
@@ -51,7 +53,7 @@ impl Shared {
 
 pub(super) struct Progress {
     shared: Arc<Shared>,
-    /// A copy, which spares each hook a cache miss.
+    /// A copy of `Shared::started`, which spares each hook a cache miss.
     started: Stamp,
     /// `None` while the chain is idle.
     deadline: Option<Duration>,
@@ -99,7 +101,8 @@ impl Progress {
         Duration::from_nanos(self.started.elapsed_ns())
     }
 
-    /// A node that has no view yet only replays its log or catches up.
+    /// Sets the next deadline after a commit. Without `has_view`, the node is only replaying its
+    /// log or catching up, which does not show that the chain commits.
     pub fn on_commit(&mut self, has_view: bool, members: &mut Members) {
         let now = self.now();
         self.shared.committed_ns.store(to_ns(now), Relaxed);
@@ -111,7 +114,8 @@ impl Progress {
         }
     }
 
-    /// Called when the others are seen to wait for a quorum. That ends the time for this node's start.
+    /// Ends the longer deadline of a node that has just started. Called when the others are seen to
+    /// wait for a quorum.
     pub fn on_quorum_missing(&mut self) {
         if !self.shared.is_committing.load(Relaxed) {
             let latest = self.view_began_at.saturating_add(self.allowance.max(SHORTEST_HALT));
@@ -136,7 +140,8 @@ impl Progress {
         members.set_only_follows(false);
         self.allowance = timeout.saturating_add(VIEW_CHANGE);
         let Some(deadline) = self.deadline else { return self.restart(now, members) };
-        // The failures go on being counted in a halt, because they show who causes it.
+        // Call `explains` even during a halt, because its counts of failures show who causes the
+        // halt.
         self.is_explained &= self.explains(failure, members) && now <= deadline;
         if self.is_explained {
             self.set_deadline(Some(deadline.max(now.saturating_add(self.allowance))));
@@ -158,8 +163,8 @@ impl Progress {
         members.all[suspect].excuses = members.all[suspect].excuses.saturating_add(1);
         let is_within_limits =
             self.excuses <= EXCUSES && members.all[suspect].excuses <= EXCUSES_PER_LEADER;
-        // A chain tolerates faulty leaders with up to a third of the power. Any one view can fail, whatever
-        // the power of its leader.
+        // A chain tolerates faulty leaders with up to a third of the power. Any one view can fail,
+        // whatever the power of its leader.
         let are_tolerated =
             || self.excuses == 1 || !members.power(|it| it.excuses > 0).exceeds_third();
         is_within_limits && are_tolerated()

@@ -1,8 +1,9 @@
-//! Numbers the rounds of all heights as consecutive views. A height or round that this node skips takes one.
+//! Numbers the rounds of all heights as consecutive views. Each height or round that this node
+//! skips takes up one view.
 
 /// The number of heights whose late votes can still find their views.
 const KEPT: u64 = 128;
-/// Precedes all views, so that calls about it have no effect.
+/// A view number before all real ones, so that calls with it have no effect.
 const NO_VIEW: u64 = 0;
 
 /// A height that this node has entered.
@@ -55,7 +56,8 @@ impl Rounds {
         entered.view(round)
     }
 
-    /// For a later height, this assumes that the current round is the last of its own.
+    /// Returns the view of a round, or [`NO_VIEW`] if it is an earlier one that is not kept. For a
+    /// later height, it assumes that the current height has no further round.
     pub fn view(&self, height: u64, round: u64) -> u64 {
         let Some(current) = self.current else {
             return height.max(NO_VIEW + 1).saturating_add(round);

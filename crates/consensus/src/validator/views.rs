@@ -2,24 +2,25 @@
 //!
 //! Absence counts only where this node could have seen the validator:
 //!
-//! - A vote, if the votes of that view came here: those of a quorum, or of over a third of the power in a
-//!   view that failed. No setting therefore has to say where votes go.
-//! - A proposal, if its view failed while this node was in touch with the chain.
-//! - Neither, for another validator, while this node is [held up](super::delays).
+//! - A missing vote counts if the votes of that view came to this node: those of a quorum, or of
+//!   over a third of the power in a view that failed. So no setting has to say where votes go.
+//! - A missing proposal counts if its view failed while this node was in touch with the chain.
+//! - Neither counts against another validator while this node is [held up](super::delays).
 
 use super::members::{Members, Responders, ViewSet};
 use std::cmp::Ordering;
 use std::time::Duration;
 use tachometer_catalogue::hotstuff2::ViewChange;
 
-/// The number of views that are kept, and how many of those may precede the current one. The rest are for
-/// messages that arrive early.
+/// The number of views that are kept, and how many of those may precede the current one. The rest
+/// are for messages that arrive early.
 const KEPT: u64 = ViewSet::BITS as u64;
 const KEPT_PAST: u64 = KEPT * 3 / 4;
 /// How long a vote may take after its view has ended or failed.
 const LATENESS: Duration = Duration::from_secs(1);
 
-/// The leaders in a row whose proposals may have reached only some validators.
+/// Under up to this many failed leaders in a row, a vote to skip is not a miss. Their proposals may
+/// have reached only some validators.
 const WITHHOLDING_LEADERS: u32 = 2;
 
 #[derive(Clone, Copy, Default)]
@@ -43,7 +44,8 @@ pub(super) struct View {
 pub(super) struct Failure {
     pub at: Duration,
     pub reason: ViewChange,
-    /// The leader whose absence would explain it: its own, or after a proposal the next, who gets the votes.
+    /// The validator whose absence would explain the failure. That is the view's leader, or if
+    /// there was a proposal, the next leader, who collects the votes.
     pub suspect: Option<usize>,
     /// Whether a quorum was seen to take part.
     pub has_quorum: bool,
@@ -59,7 +61,7 @@ pub(super) struct Views {
     last_certified: Option<u64>,
     /// Whether a view has succeeded since this node last led one.
     have_others_succeeded: bool,
-    /// The leaders in a row whose views have all failed, and the last of them.
+    /// The number of leaders in a row whose views have all failed, and the last of those leaders.
     failed_leaders: (u32, Option<usize>),
     /// The share of the power that was heard in the previous view, if that failed.
     pub last_heard: Option<f64>,
@@ -90,7 +92,8 @@ impl Views {
         self.current
     }
 
-    /// An idle chain can also resume in the view that it had already entered.
+    /// Whether `view` has yet to be entered. The current view counts too if the chain went idle in
+    /// it without a block, because an idle chain can resume in the same view.
     pub fn is_new(&self, view: u64, members: &Members) -> bool {
         match Some(view).cmp(&self.current) {
             Ordering::Greater => true,
@@ -120,7 +123,7 @@ impl Views {
         }
     }
 
-    /// Returns the set with `view`, which is empty if that is not kept.
+    /// Returns the bit of `view` in a [`ViewSet`], or 0 if that view is not kept.
     pub fn bit(&self, view: u64) -> ViewSet {
         ViewSet::from(view.checked_sub(self.first).is_some_and(|ahead| ahead < KEPT)) << slot(view)
     }
@@ -139,7 +142,8 @@ impl Views {
         is_highest
     }
 
-    /// `positions` has the new position of each former validator.
+    /// Starts an epoch, and renumbers the leaders of the kept views. `positions` has the new
+    /// position of each former validator.
     pub fn begin_epoch(&mut self, positions: &[Option<usize>]) {
         self.is_new_epoch = true;
         for view in &mut self.ring {
@@ -228,7 +232,8 @@ impl Views {
         let current = self.current?;
         let View { began_at, failed_at, is_certified, .. } = self.ring[slot(current)];
         let due = failed_at.unwrap_or(began_at.saturating_add(self.timeout));
-        // Validators need not answer once there is a certificate, unless the view fails all the same.
+        // Validators need not answer once there is a certificate, unless the view fails all the
+        // same.
         let needs_answers = failed_at.is_some() || !is_certified;
         (now.saturating_sub(due) >= LATENESS && needs_answers)
             .then(|| Responders::new(self.bit(current), members))
@@ -262,13 +267,16 @@ impl Views {
         let votes = members.heard(|it| it.voted & bit != 0);
         let answers = members.heard(|it| (it.supported() | it.skipped) & bit != 0);
         let has_votes = if has_failed { votes.exceeds_third() } else { votes.is_quorum() };
-        // With a quorum of votes to skip, the others need not send theirs.
+        // Missing answers count only if there was no quorum. Once a quorum has voted to skip, the
+        // others need not send their votes.
         let lacks_answers = has_failed && answers.exceeds_third() && !answers.is_quorum();
-        // A commit may be that of an earlier block, so it shows nothing about a view that failed or was idle.
+        // A commit during the view suggests that it had a block, unless the view failed or was
+        // idle. The commit may then be that of an earlier block.
         let View { has_commit, is_idle, .. } = self.ring[slot(view)];
         let had_block = self.has_block(view, members) || (has_commit && !is_idle);
         let is_own_due = !has_failed && (had_block || !was_entered);
-        // A vote to skip is right if a leader withholds its proposal, but hardly under each leader.
+        // Count the failed leaders in a row. A vote to skip is right if a leader withholds its
+        // proposal, but it is unlikely that many in a row do.
         let ((count, last), leader) = (self.failed_leaders, self.ring[slot(view)].leader);
         self.failed_leaders = if has_failed {
             (count.saturating_add((leader != last).into()), leader)
@@ -280,13 +288,15 @@ impl Views {
         self.judge_leader(view, answers.exceeds_third(), has_support, members);
 
         for (position, member) in members.all.iter_mut().enumerate() {
-            // If too few final votes came here, only a validator that gave no answer at all has missed one.
+            // Decide whether this validator owed a vote. If too few final votes came to this node,
+            // only a validator that gave no answer at all has missed one.
             let is_due = if member.skipped & bit == 0 {
                 has_votes || (lacks_answers && member.prevoted & bit == 0)
             } else {
                 has_votes && !may_skip
             };
-            // This node always sees its own votes, even in a view that it skipped or while it is held up.
+            // This node always sees its own votes, even in a view that it skipped or while it is
+            // held up.
             let is_missed = if Some(position) == members.own {
                 was_entered && is_due || is_own_due
             } else {
@@ -313,19 +323,22 @@ impl Views {
         let Some(leader) = self.ring[slot(view)].leader else { return };
         let (is_own, has_failed) = (Some(leader) == members.own, self.has_failed(view, members));
         let has_block = self.has_block(view, members);
-        // This node always sees its own proposal. That was lost if neither the voters nor the next leader
-        // can be to blame.
+        // This node always sees its own proposal, so `has_block` does not show that it arrived. It
+        // counts as lost if nobody else voted for it, although other views succeed and the next
+        // leader is present.
         let is_lost = is_own
             && !has_support
             && self.have_others_succeeded
             && self.ring[slot(view + 1)].leader != Some(leader)
             && self.has_block(view + 1, members);
         let is_in_touch = is_in_touch || self.has_succeeded(view + 1, members);
-        // A proposal after this node's timeout is the leader's fault only if others have given up too.
+        // A proposal after this node's timeout is the leader's fault only if others have given up
+        // too.
         let is_late = self.ring[slot(view)].is_late
             && members.heard(|it| it.skipped & self.bit(view) != 0).exceeds_third();
         let lacks_timely_proposal = !has_block || is_lost || is_late;
-        // A node that is cut off sees no proposal either.
+        // Blame the leader only if this node was in touch with the chain. A node that is cut off
+        // sees no proposal either.
         if has_failed && is_in_touch && lacks_timely_proposal {
             if is_own || !members.is_held_up {
                 members.all[leader].on_missed_proposal();

@@ -47,7 +47,7 @@ pub(super) fn update_gauges_from<C: RaftTypeConfig, K: Contents<C>>(
         // Relaxed: the value guards no other data.
         has_sent() | (seen_appends.swap(appends, Relaxed) != appends)
     };
-    // What the node has done so far may be old.
+    // Discard the first result, because it may reflect what the node did long ago.
     has_run();
     let has_run: Arc<dyn Updater> = Arc::new(has_run);
     let for_any_thread = MaybeSend(&has_run).for_any_thread();
@@ -74,7 +74,8 @@ pub(super) fn update_gauges_from<C: RaftTypeConfig, K: Contents<C>>(
     state
         .spawn_ticker
         .get_or_init(|| |ticker| drop(C::AsyncRuntime::spawn(ticker.run(C::AsyncRuntime::sleep))));
-    // The wrappers of such a node are gone, and the probe may be before the next snapshot.
+    // If the node has already stopped, update the gauges now. Its wrappers are gone, and the probe
+    // may be dropped before the next snapshot.
     if has_stopped {
         state.gauge_updates.update();
     }

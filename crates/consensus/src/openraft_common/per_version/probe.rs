@@ -58,8 +58,8 @@ impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
         Self { shared: None }
     }
 
-    /// Makes a busy node cheaper, by estimating the ordinary values in its histograms from a sample. See
-    /// [`consensus::Probe::sampled_timing`](crate::consensus::Probe::sampled_timing).
+    /// Makes a busy node cheaper, by estimating the ordinary values in its histograms from a
+    /// sample. See [`consensus::Probe::sampled_timing`](crate::consensus::Probe::sampled_timing).
     pub fn sampled_timing(self) -> Self {
         if let Some(shared) = &self.shared {
             shared.replica.sample_timing();
@@ -112,17 +112,17 @@ impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
         self.shared.as_ref().map_or(Requests::OFF, |shared| shared.replica.requests())
     }
 
-    /// Returns a handle that reports when the writes of clients arrive, and how they end. From this call
-    /// on, only those are counted and timed, also during a [pause](Self::pause).
+    /// Returns a handle that reports when the writes of clients arrive, and how they end. From this
+    /// call on, only those are counted and timed, also during a [pause](Self::pause).
     pub fn writes(&self) -> Writes {
         let Some(shared) = &self.shared else { return Writes(None) };
         shared.direct_writes.leave_counting_to_the_application();
         shared.replica.writes()
     }
 
-    /// Returns a handle that reports linearizable reads. From this call on, only those are counted and
-    /// timed, and calls of [`ProbedRaft::ensure_linearizable`](super::ProbedRaft::ensure_linearizable)
-    /// are not.
+    /// Returns a handle that reports linearizable reads. From this call on, only those are counted
+    /// and timed, and calls of
+    /// [`ProbedRaft::ensure_linearizable`](super::ProbedRaft::ensure_linearizable) are not.
     pub fn reads(&self) -> Reads {
         let Some(shared) = &self.shared else { return Reads(None) };
         shared.has_reads.store(true, Relaxed);

@@ -25,7 +25,8 @@ pub(crate) struct SharedHistory {
     last_at: AtomicU64,
     last_spaced_at: AtomicU64,
     spacing_ns: u64,
-    /// Every append.
+    /// A record of each of the latest appends. `spaced` has fewer of them, and reaches further
+    /// back.
     recent: Ring<6>,
     spaced: Ring<6>,
     history: Mutex<AppendHistory>,
@@ -38,7 +39,8 @@ impl Default for SharedHistory {
 }
 
 impl SharedHistory {
-    /// Returns a history whose rings are shorter, and whose times are coarser, by a `factor` of up to 8.
+    /// Returns a history whose rings are shorter, and whose times are coarser, by a `factor` of up
+    /// to 8.
     pub fn smaller_by(factor: usize) -> SharedHistory {
         SharedHistory {
             total_entries: AtomicU64::new(0),
@@ -86,7 +88,7 @@ impl SharedHistory {
         records.sort_unstable();
         for [total_entries, total_bytes, first, entries, previous_at, at] in records {
             let new_entries = total_entries.saturating_sub(history.appended_entries);
-            // A record can be in both rings.
+            // Skip a record that was already added, because it can be in both rings.
             let Some(missed) = new_entries.checked_sub(entries) else { continue };
             let new_bytes = total_bytes.wrapping_sub(history.appended_bytes);
             let mut missed_bytes = 0;

@@ -1,5 +1,5 @@
-//! What the windows of one interval have seen: the stages, and the values in eight buckets for each power
-//! of two.
+//! What the windows of one interval have seen: the stages, and the values in eight buckets for each
+//! power of two.
 
 use crate::primitives::sync::Published;
 use crate::primitives::tally::Tally;
@@ -10,11 +10,12 @@ use tachometer_engine::{Counter, Group, Histogram};
 
 const BUCKETS: usize = Buckets::of(STALL_NS) + 1;
 
-/// The limit is at least this many buckets, or about a fifth, above the 98th percentile. It also rises by
-/// at most this in each interval, because one window can catch all the writes that waited for a stall.
+/// The limit is at least this many buckets, or about a fifth, above the 98th percentile. It also
+/// rises by at most this many in each interval, because one window can catch all the writes that
+/// waited for a stall.
 const MARGIN: usize = 2;
 
-/// Above [`HARMLESS_NS`], the limit is at most this multiple of the median.
+/// The limit is at most this multiple of the median, or [`HARMLESS_NS`] if that is higher.
 const MEDIANS: u64 = 4;
 const HARMLESS_NS: u64 = MS;
 
@@ -37,7 +38,8 @@ pub(super) struct Sample {
 }
 
 impl Sample {
-    /// `value` is below [`STALL_NS`].
+    /// Adds `count` operations from the window that began at `window`. `value` must be below
+    /// [`STALL_NS`].
     pub fn add(&self, window: u64, value: u64, count: u64) {
         if self.last_window.get() != window {
             self.last_window.set(window);
@@ -86,7 +88,8 @@ pub(super) struct Target {
     pub histogram: Histogram,
     /// The counters whose sum is that of the histogram.
     pub stages: Vec<Counter>,
-    /// The sample from which the last limit was derived. It stands in if the windows catch nothing.
+    /// The sample from which the last limit was derived. Its stages are used if the current windows
+    /// have caught none.
     pub earlier: Distribution,
 }
 
@@ -116,10 +119,12 @@ impl Distribution {
         self.ranks(u64::MAX).find(|(_, rank)| *rank > wanted).map(|(value, _)| value)
     }
 
-    /// Returns the limit that follows the `current` one, which is 0 if nothing is skipped. Returns `None`
-    /// unless this has values below both.
+    /// Returns the next limit, given the `current` one, which is 0 if nothing is skipped. Returns
+    /// `None` if the sample has no value below the current limit, or below [`STALL_NS`] if there is
+    /// none.
     pub fn limit(&self, current: u64) -> Option<u64> {
-        // A sample seldom has the highest ordinary values, so the limit falls slowly.
+        // Lower the limit by at most one bucket, because a sample seldom includes the highest
+        // ordinary values.
         let lowest = Buckets::of(current).saturating_sub(1);
         let current = if current == 0 { STALL_NS } else { current };
         let bucket = (Buckets::of(self.percentile(98)?) + 1 + MARGIN)
@@ -131,7 +136,8 @@ impl Distribution {
 
     /// Adds `sum` to the stages of `target`, in the proportions that the windows have seen.
     pub fn divide(&self, sum: u64, target: &Target, group: &Group) {
-        // A sample that was read during its first operation has no stages yet.
+        // Fall back on the earlier stages if this sample has none, as when it was read during its
+        // first operation.
         let stages =
             if self.stages == [0; STAGES + 1] { target.earlier.stages } else { self.stages };
         let (all, mut so_far, mut added) =

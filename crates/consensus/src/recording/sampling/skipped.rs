@@ -1,4 +1,5 @@
-//! Counts the skipped operations by their value, so that a burst between two windows keeps its weight.
+//! Counts the skipped operations by their value, so that a burst between two windows keeps its
+//! weight.
 //!
 //! There are 16 buckets for each power of two. The middle of one is within 3.2 % of all its values.
 
@@ -18,7 +19,7 @@ impl Default for Skipped {
 }
 
 impl Skipped {
-    /// `value` is below [`STALL_NS`].
+    /// Counts `count` operations. `value` must be below [`STALL_NS`].
     #[inline(always)]
     pub fn add(&self, value: u64, count: u64) {
         self.0[Buckets::of(value)].add(count);

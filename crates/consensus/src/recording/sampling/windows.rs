@@ -1,7 +1,7 @@
 //! The times at which a node samples its ordinary operations.
 //!
-//! Time is divided into *slots* of 0.5 to 1 ms. Of each 8 to 32 consecutive slots, a hash selects one as
-//! the window, so that no periodic load can keep step with the windows.
+//! Time is divided into *slots* of 0.5 to 1 ms. Of each 8 to 32 consecutive slots, a hash selects
+//! one as the window, so that no periodic load can keep step with the windows.
 
 use crate::primitives::sync::Published;
 use crate::time::{Instant, MS, Span};
@@ -10,11 +10,13 @@ use std::time::Duration;
 
 const LONGEST_SLOT: Duration = Duration::from_millis(1);
 
-/// The number of windows per second that should have operations. Those of one window resemble each other,
-/// so this decides the accuracy, rather than the number of operations.
+/// The number of windows with operations that the spacing aims for in each second. The operations
+/// in one window resemble each other, so the accuracy depends on the number of windows, and not of
+/// operations.
 const WINDOWS_PER_SECOND: u64 = 32;
 
-/// Skipping fewer operations does not pay, and skipping more saves little.
+/// The bounds of the spacing: one slot in 8 to 32 is a window. Skipping fewer slots does not pay,
+/// and skipping more saves little.
 const MIN_ONE_IN: u64 = 8;
 const MAX_ONE_IN: u64 = 32;
 
@@ -33,7 +35,8 @@ pub(super) struct Windows {
 }
 
 impl Windows {
-    /// Without a spacing, the windows are as dense as they get, and show the rate and the ordinary values.
+    /// Makes one slot in `one_in` a window. With `None`, the windows are as dense as possible, to
+    /// measure the rate and the ordinary values.
     pub fn set_spacing(&self, one_in: Option<u64>) {
         self.slot_bits.set(Span::of(LONGEST_SLOT).0.max(1).ilog2().into());
         self.one_in.set(one_in.unwrap_or(MIN_ONE_IN));
@@ -49,8 +52,8 @@ impl Windows {
         Instant(next << bits)
     }
 
-    /// Returns the spacing that suits an interval in which this many `windows` had operations, or `None` if
-    /// the rate is too low.
+    /// Returns the spacing that suits an interval in which this many `windows` had operations, or
+    /// `None` if the rate is too low.
     pub fn spacing_for(&self, windows: u64, interval_ns: u64) -> Option<u64> {
         let one_in =
             windows * self.one_in.get() / (interval_ns / (1_000 * MS / WINDOWS_PER_SECOND));
