@@ -23,7 +23,7 @@ const TEXT: &str = "diagnosis";
 const CAUSE: &str = "diagnosis_cause";
 const NODE: &str = "diagnosis_node";
 const INSTANCE: &str = "diagnosis_instance";
-/// Precedes the error of a query at the end of a description.
+/// Introduces the error of a failed diagnosis, which is appended to an alert's description.
 const FAILED: &str = " The diagnosis failed: ";
 const LACKS_SERIES: &str = " The history has no room for some evidence; raise history.max_bytes.";
 
@@ -67,7 +67,8 @@ pub fn is_diagnosed(alert_name: &str) -> bool {
     topic(alert_name).is_some_and(|topic| topic != Topic::Process)
 }
 
-/// Whether an alert comes from a bundle of the nodes.
+/// Whether an alert is about a cluster, its nodes or its canaries, rather than about a scrape
+/// target or an arbitrary process. It is `false` for an alert that the diagnosis does not know.
 fn is_of_nodes(alert: &Labels) -> bool {
     !matches!(topic_of(alert), None | Some(Topic::Target | Topic::Process))
 }
@@ -181,7 +182,8 @@ fn without_error(description: &str) -> &str {
 struct Explanation {
     /// The annotations, starting with the sentence. An empty value removes an annotation.
     annotations: Vec<SharedLabel>,
-    /// The cause, if the alert's description is that of a bundle, and may have to be corrected.
+    /// The diagnosed cause, with which the alert's description is made to agree. It is `None`
+    /// unless the alert is a built-in one about a cluster, so other descriptions are left alone.
     cause: Option<FaultCause>,
 }
 
@@ -221,9 +223,9 @@ impl Explanation {
     }
 }
 
-/// Returns the finding that explains each alert, by the alert's labels. All alerts that concern the
-/// same node get the same finding, even if they come from different groups, unless it has two
-/// faults of its storage.
+/// Returns the finding that explains each alert, keyed by the alert's labels. All alerts about one
+/// node get the same finding, even if they come from different groups. The exception is a node
+/// whose disk and state machine are both at fault: those two findings stay apart.
 fn diagnose(evidence: &Evidence, alerts: &[&Labels]) -> HashMap<Labels, Finding> {
     let mut groups = Vec::from_iter(evidence.groups.iter().map(|_| None));
     let mut chains = SortedMap::new();
@@ -260,8 +262,8 @@ fn diagnose(evidence: &Evidence, alerts: &[&Labels]) -> HashMap<Labels, Finding>
     let shown = merge(evidence, &mut all);
     let mut second = HashMap::new();
     let merged = explained.iter().map(|(alert, finding)| {
-        // An alert about a peer can outlast the evidence in its own group. If it is undecided
-        // there, use what other groups show about that peer.
+        // An alert about a peer can keep firing after its own group has stopped showing why. If
+        // that group's finding is undecided, use what other groups show about the peer.
         let of_peer = peer_of(evidence, alert).filter(|_| finding.strength == Strength::Undecided);
         let of_peer = of_peer.and_then(|peer| shown.get(&Subject::Node(peer.key)));
         let mut merged = of_peer.unwrap_or(&shown[&finding.subject()]);

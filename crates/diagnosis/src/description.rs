@@ -1,10 +1,11 @@
 //! Corrects the description of slow writes where the stage that it names contradicts the diagnosis.
 //!
-//! This edits finished text, because the stage exists nowhere else. The released
-//! `declare::Alert::description` is a template, which must also work in Prometheus. It finds the
-//! stage with a query of its own, before the cause is known, and returns only text. A label with
-//! the stage would restart the alert whenever the stage changes, and a further annotation would
-//! appear in rule files and notifications.
+//! The correction edits the finished text, because the stage is available nowhere else. A
+//! description is rendered from `declare::Alert::description`, a released template that must also
+//! work in Prometheus. The template finds the stage with a query of its own, before the cause is
+//! known, and yields only text. The stage cannot be passed in a label, which would restart the
+//! alert whenever it changes, nor in an annotation, which would appear in rule files and
+//! notifications.
 
 use crate::finding::cause::{DISK, FaultCause, NETWORK, STATE_MACHINE};
 

@@ -14,7 +14,8 @@ const FEW_GROUPS: usize = 24;
 /// The number of examples of each set of alike groups.
 const EXAMPLES: usize = 3;
 
-/// An alert among those of many groups.
+/// Where an alert stands among the alerts of many groups: which others correspond to it, and
+/// whether its group is one of the examples that are diagnosed.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct AlertClass {
     /// A key that is equal for the corresponding alerts of groups that are alike.

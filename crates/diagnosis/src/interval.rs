@@ -8,20 +8,24 @@ use tachometer_query::bound::Reading;
 use tachometer_query::syntax::{Inspect, Node};
 use tachometer_query::{Answer, Query, QueryError, interval};
 
-/// Shorter intervals are measured as this one, in seconds.
+/// The shortest scrape interval that can be measured, in seconds. Shorter ones are reported as
+/// this.
 pub const SHORTEST_INTERVAL: f64 = 5.0;
-/// The longest interval that needs no stretching, in seconds.
+/// The longest scrape interval, in seconds, for which the ranges in the diagnosis's queries hold
+/// enough samples. For a longer interval, they are stretched.
 const WRITTEN_FOR: f64 = 15.0;
-/// A range longer than this searches the past, and is not stretched in full. It only grows to the
-/// length to which this window is stretched.
+/// The longest range that is stretched in proportion to the scrape interval. A longer range
+/// searches the past rather than computing a rate, so it grows only if it would otherwise be
+/// shorter than this one after stretching.
 const LONGEST_WINDOW_MS: i64 = 120_000;
-/// With more replicas, the interval is measured on one group.
+/// With more replicas than this, the scrape interval is measured on only one group or process.
 const MAX_MEASURED_REPLICAS: usize = 100;
 
 /// Ends each query of the diagnosis. It also identifies them in a server's query log.
 const COMMENT: &str = " # diagnosis\n";
 
-/// Whether the diagnosis asks `query`, which then needs no series of other targets than the nodes.
+/// Whether `query` comes from the diagnosis, which marks its queries with a trailing comment. Such
+/// a query needs only the series of the nodes, and none of other scrape targets.
 pub fn is_of_diagnosis(query: &Query) -> bool {
     query.text().trim_end().ends_with(COMMENT.trim_end())
 }
@@ -61,7 +65,9 @@ impl Interval {
         (self.seconds / WRITTEN_FOR).max(1.0)
     }
 
-    /// Returns the words for what a window of `count` minutes becomes, as in "the last minute".
+    /// Returns "minute" or "N minutes" for a query's window of `count` minutes, after it has been
+    /// stretched for this scrape interval. The words complete a phrase such as "in the last
+    /// minute".
     pub fn minutes(self, count: u8) -> String {
         match (f64::from(count) * self.stretch()).round() {
             1.0 => "minute".to_owned(),

@@ -11,20 +11,24 @@ use tachometer_engine::naming::canonical_bound;
 use tachometer_query::syntax::{Binary, Inspect, Node, Op, Selector};
 use tachometer_query::{METRIC_NAME, MatchOp, Matcher, Query};
 
-/// The quantile with which a guard finds a bucket's lower bound. The guard marks with 1 the buckets
-/// whose cumulative share reaches the tested quantile, and the lower ones with 0. This tiny
-/// quantile of the marks is just above the lower bound of the first marked bucket.
+/// A quantile so small that `histogram_quantile` returns almost exactly the lower bound of the
+/// first bucket that is not empty. The guard of a `quantile > limit` uses it to find the lower
+/// bound of the bucket in which that quantile lies. It sets the buckets whose cumulative share
+/// reaches the tested quantile to 1, sets the lower ones to 0, and takes this quantile of the
+/// result.
 const LOWEST_QUANTILE: f64 = 1e-9;
 
 /// The longest limit, in seconds, that is known to have a bucket bound above it. Our bounds end at
 /// 10 s, and those of etcd at 8.192 s.
 const LONGEST_BOUNDED_LIMIT: f64 = 8.0;
 
-/// The histograms that the mapping of etcd fills, with other bounds than [`Buckets::LATENCY`].
+/// The histograms that may have been translated from etcd's metrics. They then have etcd's bucket
+/// bounds, not [`Buckets::LATENCY`].
 const MAPPED_HISTOGRAMS: [&str; 2] =
     ["raft_log_append_duration_seconds", "raft_apply_duration_seconds"];
 
-/// The range of the quantiles that bundles record, which an alert may fall back on.
+/// The range over which the built-in recording rules compute their `:p99` series. An alert may fall
+/// back on such a series, and the check of its buckets must then cover the same range.
 const RECORDED_RANGE_MS: i64 = 60_000;
 
 /// Replaces the limit `from` with `to`, both in seconds: after `>` and `<=`, as the lower end of a
@@ -58,8 +62,9 @@ fn replace_limit(node: &mut Node, from: f64, to: f64) {
     }
 }
 
-/// Returns `call` with the bucket for the limit `to` in place of that for `from`, or `None` unless
-/// `call` is a function of a range of the bucket whose bound is `from`.
+/// Moves a latency limit in a call such as `rate(x_bucket{le="0.1"}[1m])`: returns the call with
+/// the bucket for `to` in place of the one whose bound is `from`. Returns `None` for any other
+/// expression.
 fn with_bucket_moved(call: &Node, from: f64, to: f64) -> Option<Node> {
     let Node::Call(function, _, arguments) = call else { return None };
     let [Node::Matrix(selector, range_ms)] = &arguments[..] else { return None };
@@ -93,8 +98,9 @@ fn matcher(name: &str, op: MatchOp, value: &str) -> Matcher {
     Matcher::new(name, op, value).expect("the only patterns are numbers")
 }
 
-/// Gives each `quantile > limit` in `root` the guard that its limit needs, in place of an earlier
-/// one.
+/// Adds a guard to each `quantile > limit` in `root` that needs one, replacing any earlier guard.
+/// The guard requires the quantile's whole bucket to lie above the limit, so that interpolation
+/// within a bucket cannot decide the comparison.
 pub fn count_at_bounds(root: &mut Node) {
     add_guards(root);
     if is_guarded(root) {
@@ -102,8 +108,8 @@ pub fn count_at_bounds(root: &mut Node) {
     }
 }
 
-/// Returns `quantile > limit` as a [count at a bound](count_at_bounds), or `None` if it already is
-/// one.
+/// Returns the PromQL for `quantile > limit`, with a [guard](count_at_bounds) that keeps
+/// interpolation within a bucket from deciding it. Returns `None` if it needs no guard.
 pub fn guarded_comparison(quantile: &str, limit: f64) -> Option<String> {
     let query = Query::parse(&format!("({quantile}) > {limit}")).ok()?;
     with_guard(query.root())
@@ -119,7 +125,8 @@ fn add_guards(node: &mut Node) {
     }
 }
 
-/// Returns the comparison in `node` if that has a guard, and otherwise `node`.
+/// Returns the bare `quantile > limit` if `node` is one that [`count_at_bounds`] has guarded
+/// against interpolation. Otherwise returns `node` itself.
 pub fn without_guard(node: &Node) -> &Node {
     comparison_in_guard(node).unwrap_or(node)
 }
@@ -145,8 +152,9 @@ fn operation(node: &Node, op: Op) -> Option<&Binary> {
     }
 }
 
-/// Returns the text of `comparison` with a guard, or `None` unless it is `quantile > limit` and
-/// needs one.
+/// Returns the PromQL of `comparison` with a guard, which drops the result unless the quantile's
+/// whole bucket lies above the limit. Returns `None` unless `comparison` is `quantile > limit` on a
+/// classic histogram, with a limit for which interpolation could decide it.
 fn with_guard(comparison: &Node) -> Option<String> {
     let Binary { lhs: value, rhs: Node::Number(limit), .. } = operation(comparison, Op::Greater)?
     else {
@@ -225,13 +233,15 @@ fn metric(selector: &Selector) -> &str {
 }
 
 impl ClassicQuantile<'_> {
-    /// Returns the share of the values up to each bound that [`Self::rate`] selects.
+    /// Returns the PromQL for each bucket's cumulative share of all observations. `to_infinity`
+    /// selects the buckets, as in [`Self::rate`].
     fn shares(&self, to_infinity: Option<MatchOp>) -> String {
         let (buckets, all) = (self.rate(to_infinity), self.rate(Some(MatchOp::Equal)));
         format!("{buckets} / ignoring (le) group_left () ({all} > 0)")
     }
 
-    /// Returns the rates of all buckets, or of those whose bound has this relation to `+Inf`.
+    /// Returns the PromQL for the rates of the buckets. `to_infinity` compares their label `le`
+    /// with `+Inf`: `Equal` selects the last bucket, `NotEqual` the finite ones, and `None` all.
     fn rate(&self, to_infinity: Option<MatchOp>) -> String {
         let mut matchers = self.buckets.matchers.to_vec();
         matchers.extend(to_infinity.map(|op| matcher("le", op, "+Inf")));

@@ -20,11 +20,11 @@ use tachometer_query::bound::{
 use tachometer_query::{Answer, Labels, Matcher, Query, QueryError, Source, forward_source};
 use tachometer_support::sort;
 
-/// How often the roster is read while no alert needs a diagnosis.
+/// How often the roster of expected nodes is reread while no alert needs a diagnosis.
 pub(crate) const REVIEW_MS: u64 = 10_000;
 
-/// A group stays selected for this many milliseconds after its last alert, so that an alert that
-/// comes and goes does not bind the queries again each time.
+/// The queries keep selecting a group's series for this many milliseconds after its last alert.
+/// Otherwise an alert that comes and goes would make them look up their series again each time.
 const LINGER_MS: u64 = 300_000;
 
 /// How long the scrape interval, and a server's memory of absent replicas, are taken to be
@@ -48,7 +48,7 @@ pub fn evidence_queries() -> Result<Vec<Query>, QueryError> {
     Ok(queries)
 }
 
-/// Runs a query that is too rare to stay bound to its series.
+/// Runs a query without remembering which series it matched. That suits a query that is rarely run.
 pub(crate) fn run_once(reading: &Reading<'_>, text: &str) -> Result<Samples, QueryError> {
     let query = Interval::default().parse(text)?;
     Ok(finite_floats(query.instant(reading.source, reading.now_ms, reading.settings)?.into()))
@@ -65,8 +65,8 @@ pub(crate) struct Reader {
     absent: Vec<Labels>,
     /// When the `absent` replicas were last searched for.
     absent_ms: Option<i64>,
-    /// The latency that the rules expect. A remote source does not have the series that they
-    /// record.
+    /// The request latency that the alert rules expect, in seconds. The rules also record it as a
+    /// series, but a remote source does not have that series.
     pub expected_latency: Option<f64>,
     /// Whether the history has no room for some series that the diagnosis reads.
     pub lacks_series: bool,
@@ -76,22 +76,23 @@ pub(crate) struct Reader {
     roster_ms: Option<i64>,
     /// Identifies the series from which `roster` was computed.
     identities: SeriesKey,
-    /// The values of the [dividing label](Roster::dividing_label) in recent alerts, and when each
-    /// was last seen.
+    /// The groups that had alerts recently, and when each last had one. A group is given by its
+    /// value of the [label that tells groups apart](Roster::dividing_label).
     alerting: HashMap<String, i64>,
     /// The queries about processes, and about the identities of all replicas.
     of_all: Queries,
     /// The queries about the groups that have alerts.
     of_alerting: Queries,
-    /// The queries for what is unchecked.
+    /// The queries that find out which checks lack the series that they need.
     of_review: Queries,
     /// The roles and the expected latency for which the queries in `of_review` were written.
     reviewed_for: (Roles, f64),
 }
 
 impl Reader {
-    /// Creates a reader with the roles that the source has recorded, over which the `given` ones
-    /// take precedence.
+    /// Creates a reader that knows which labels separate clusters and which separate nodes. It
+    /// reads these roles from the source. Those in `given`, such as `("region", "node")`, take
+    /// precedence.
     pub fn with_recorded_roles(
         reading: &Reading<'_>,
         given: &[(String, String)],
@@ -151,7 +152,8 @@ impl Reader {
         Ok(self.roster.clone())
     }
 
-    /// Brings the roster up to date, and returns what cannot be checked.
+    /// Updates the roster of expected nodes, and returns a sentence for each check that lacks its
+    /// data.
     pub fn read_unchecked(&mut self, reading: &mut Reading<'_>) -> Result<Vec<String>, QueryError> {
         let roster = self.read_roster(reading)?;
         let latency = self.limits(reading)?.request;
@@ -183,7 +185,8 @@ impl Reader {
         Ok(self.of_all.interval)
     }
 
-    /// Chooses examples among the `alerts` of many groups. The [roster](Self::read_roster) must be
+    /// If many groups have `alerts`, chooses a few whose diagnosis stands for that of similar
+    /// groups. Returns `None` if all are to be diagnosed. The [roster](Self::read_roster) must be
     /// up to date.
     pub(crate) fn classify(&self, alerts: &[&Labels]) -> Option<Vec<AlertClass>> {
         let (name, _) = self.roster.dividing_label.as_ref()?;
@@ -236,8 +239,9 @@ impl Reader {
             // takes part.
             let needs_peers =
                 !are_examples && evidence.processes.values().any(|it| it.failure.is_some());
-            // Also read all groups from a server, whose queries cannot be restricted, and where
-            // groups share their series, since few of them are promoted.
+            // Also read all groups if the source is a remote server, whose queries cannot be
+            // restricted. Do the same where groups share their series, since only a few of them
+            // have their own.
             let needs_all =
                 needs_peers || reading.source.evaluates() || self.roster.has_remainder();
             if !needs_all && !self.alerting.is_empty() && 2 * self.alerting.len() <= *value_count {
@@ -272,7 +276,7 @@ impl Reader {
     }
 }
 
-/// Parsed queries with their bindings.
+/// A cache of parsed queries, each with the series that it matched when it last ran.
 #[derive(Debug, Default)]
 struct Queries {
     by_text: HashMap<String, (Query, BindingSlot)>,

@@ -40,7 +40,8 @@ fn suffering_shares(
     Ok(shares)
 }
 
-/// Returns `query` with `latency` in place of the default, as the rules have it.
+/// Returns `query` with the default latency limit replaced by `latency`, in the same way as in the
+/// alert rules.
 pub(crate) fn expecting(latency: f64, query: &str) -> Result<String, QueryError> {
     let mut root = Query::parse(query)?.root().clone();
     move_limit(&mut root, DEFAULT_LATENCY, latency);

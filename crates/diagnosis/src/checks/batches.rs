@@ -14,8 +14,9 @@ use tachometer_catalogue::thresholds::{FAILED_SHARE, PEER_RATIO};
 use tachometer_query::QueryError;
 
 const APPLIES: &str = "raft_apply_duration_seconds";
-/// A state machine is busy if applying fills over this share of the time. A leader and its
-/// followers may take turns, so each may fill only a part.
+/// A state machine counts as busy if it spends over this share of the time applying entries. The
+/// share is low because a leader and its followers may apply in turns, so that each is busy for
+/// only a part of the time.
 const BUSY_SHARE: f64 = 0.3;
 /// The factor by which the load or the time per entry must grow to count as a change.
 const GROWTH: f64 = 1.5;
@@ -30,8 +31,8 @@ fn share(window: &str) -> String {
     rate_in("sum", APPLIES, window)
 }
 
-/// Returns a query for the entries applied per second. A batch's entries are counted when it ends,
-/// as its time is.
+/// Returns a query for the entries applied per second. The entries of a batch and its duration are
+/// both counted when the batch ends, so the two rates can be divided.
 fn entries(window: &str) -> String {
     format!("(rate(raft_last_applied[{window}]) > 0)")
 }
@@ -49,8 +50,9 @@ fn writes(result: &str, window: &str) -> String {
     format!("({} or {})", rate(requests), rate(proposals))
 }
 
-/// Returns a query for the rate at which overdue requests pile up, if that is over [`PEER_RATIO`]
-/// times the recent peak of served requests. Retries in an outage hardly reach that factor.
+/// Returns a query that detects a flood of requests. Its result is the rate at which overdue
+/// requests pile up, if that is over [`PEER_RATIO`] times the recent peak rate of served requests.
+/// Clients that merely retry during an outage hardly reach that factor.
 fn surge() -> String {
     let growth = recent(|window| format!("deriv(raft_requests_overdue[{window}])"));
     let served = "max_over_time(rate(raft_requests_total{result=\"ok\"}[1m])[10m:10s])";
@@ -107,7 +109,8 @@ impl Evidence {
         self.of_batches(run, &earlier(served), |batches, rate| batches.earlier_writes = rate)
     }
 
-    /// Like [`Self::of_replica`], for the replicas that are busy or have slow batches.
+    /// Runs `query`, and calls `set` with each value and the [`Batches`] of the replica that it
+    /// comes from. Skips the replicas whose state machine is neither busy nor slow.
     fn of_batches(
         &mut self,
         run: Run<'_>,
@@ -121,8 +124,8 @@ impl Evidence {
         })
     }
 
-    /// Returns the longest stall or absence of a leader, in seconds, that the group's long batches
-    /// could explain.
+    /// Returns for how many seconds a replica can stall, or lack a leader, merely because its group
+    /// applies long batches. Anything longer needs another explanation.
     pub fn beyond_batches(&self, group: usize) -> f64 {
         self.members(group).map(|it| PEER_RATIO * it.applies.longest).fold(LONG_ABSENCE, f64::max)
     }
@@ -147,8 +150,8 @@ impl Evidence {
         (is_group && are_loaded && members.iter().copied().any(has_long_applies)).then_some(members)
     }
 
-    /// Returns the finding about a group's slow batches, unless a state machine is to blame for
-    /// them.
+    /// Returns a finding if the load, rather than a slow state machine, may be why a group takes
+    /// long to apply its batches.
     pub fn large_batches(&self, group: usize) -> Option<Finding> {
         let members = self.all_loaded(group)?;
         let entries = Load::of_entries(&members);
@@ -209,7 +212,8 @@ struct Load {
     growth: f64,
     /// The largest factor by which a member's time per unit has grown.
     slowdown: f64,
-    /// The longest time per unit among the members whose earlier time is unknown.
+    /// The longest time per entry or write among the members that have no earlier time to compare
+    /// it with.
     time_without_past: f64,
 }
 
@@ -227,7 +231,8 @@ impl Load {
         })
     }
 
-    /// `work` returns a member's present and earlier work.
+    /// Compares the present work of the `members` with their earlier work. `work` returns both for
+    /// one member, in that order.
     fn new(unit: Unit, members: &[&Replica], work: impl Fn(&Batches) -> (Work, Work)) -> Load {
         let mut load =
             Load { unit, now: Work::default(), growth: 0.0, slowdown: 0.0, time_without_past: 0.0 };
@@ -241,8 +246,8 @@ impl Load {
                 continue;
             }
             load.slowdown = load.slowdown.max(now.time_each / earlier.time_each);
-            // Only a member with slow batches has a useful earlier rate. For any other member, the
-            // last minute without a slow batch may be the present one.
+            // Use a member's earlier rate only if its batches are slow now. "Earlier" means the
+            // last minute without a slow batch, which for other members may be the present one.
             if member.batches.are_slow || has_long_applies(member) {
                 earlier_rates.push(earlier.rate);
             }
@@ -254,7 +259,8 @@ impl Load {
     }
 }
 
-/// Divides the time of `entries` among `rate` writes per second.
+/// Converts work that is counted in `entries` to work that is counted in writes, of which there are
+/// `rate` per second. The total time spent applying stays the same.
 fn spread(entries: Work, rate: f64) -> Work {
     if rate == 0.0 {
         return Work::default();

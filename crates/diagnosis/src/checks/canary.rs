@@ -1,5 +1,6 @@
-//! Explains why a canary is not served. Its requests may never reach a node, so a fault of the
-//! group is the cause only if the group's own series show that clients suffer from it.
+//! Explains why the requests of a canary, which is a synthetic client, are not served. They may
+//! never reach a node. So a fault of the Raft group is named as the cause only if the group's own
+//! series show that clients suffer from it.
 
 use super::chain::ChainFindings;
 use super::group::GroupFindings;
@@ -19,8 +20,9 @@ pub(crate) fn explain(evidence: &Evidence, alert: &Labels) -> Option<Finding> {
     let names = &evidence.roster.group_labels;
     let key: Vec<String> = values(alert, names);
     let may_serve = |replica: &&Replica| {
-        // A remainder may serve a canary of any group, and a promoted replica one that names no
-        // group.
+        // Relax the match where groups share their series. A node's shared series (`counts`) match
+        // a canary of any group. A replica that was promoted to series of its own also matches a
+        // canary that names no group.
         let is_any =
             replica.counts.is_some() || replica.promoted.is_some() && alert.get("group").is_none();
         let is_open = |name: &str| is_any && ["group", "remainder"].contains(&name);

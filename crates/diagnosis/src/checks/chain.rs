@@ -1,5 +1,5 @@
-//! Weighs what the nodes of a BFT chain see, as [`group`](super::group) does for Raft.
-//! The causes within a node are those that [`node`] finds.
+//! Diagnoses a BFT chain from what its nodes report about each other, as [`group`](super::group)
+//! does for Raft. Faults within one node, such as a slow disk, are found by [`node`].
 
 use super::node;
 use super::symptom::topic_of;
@@ -15,7 +15,8 @@ use tachometer_query::Labels;
 use tachometer_support::sort;
 use tachometer_support::sorted_map::SortedMap;
 
-/// A chain halts if a third of the power is silent. The margin allows for rounding in a sum.
+/// A chain halts if validators with a third of the voting power do not vote. The margin allows for
+/// rounding when their shares are summed.
 const THIRD: f64 = 1.0 / 3.0 - 1e-9;
 
 pub(crate) struct ChainFindings<'a> {
@@ -33,7 +34,7 @@ pub(crate) struct ChainFindings<'a> {
     violation: Option<Finding>,
 }
 
-/// Whether a cause within a node keeps it from handling its messages in time.
+/// Whether `reason` keeps a node from handling its messages in time.
 fn impairs(reason: &Reason) -> bool {
     let is_slowness = [DISK, STATE_MACHINE, CPU, PAUSED].contains(&reason.cause());
     reason.strength() >= Stuck || (is_slowness && reason.strength() >= Slow)
@@ -96,7 +97,8 @@ impl<'a> ChainFindings<'a> {
         Some(found)
     }
 
-    /// Whether a visible node is known to commit.
+    /// Whether some visible node is known to be committing blocks, so that the chain has not
+    /// halted.
     pub fn commits(&self) -> bool {
         self.observers.iter().any(|(_, status)| status.stalled == Some(0.0))
     }
@@ -302,7 +304,8 @@ impl<'a> ChainFindings<'a> {
         self.faulty.get(&*reporter.id)
     }
 
-    /// Whether the sentence about the halt says all that `finding` does.
+    /// Whether `finding` is redundant: it reports an absent validator, and the finding about the
+    /// chain's halt already blames absent validators.
     fn is_in_halt(&self, finding: &Finding) -> bool {
         finding.cause == ABSENT && self.halt.as_ref().is_some_and(|halt| halt.cause == ABSENT)
     }

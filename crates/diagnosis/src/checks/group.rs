@@ -22,30 +22,32 @@ use tachometer_catalogue::thresholds::{
 use tachometer_support::sort;
 use tachometer_support::sorted_map::SortedMap;
 
-/// The most changes of leader that one stop of a node explains.
+/// A node that stops once can account for at most this many changes of leader.
 const CHANGES_PER_STOP: f64 = 2.0;
 
 /// A node is saturated if its storage and its loop are busy for over this share of the time.
 const SATURATED_SHARE: f64 = 0.5;
-/// A process that uses more CPUs than this may have a loop that computes all the time.
+/// If a process uses more CPUs than this, its Raft loop may be limited by the speed of one CPU.
 const SATURATED_CPUS: f64 = 0.8;
-/// In a queue that does not drain, the median write takes at least this share of the 99th
-/// percentile.
+/// Writes count as waiting in a standing queue if their median duration is over this share of their
+/// 99th percentile. Such a queue delays all writes, not just the slowest.
 const STANDING_QUEUE_SHARE: f64 = 0.1;
 /// A node that commits fewer entries per second is stuck rather than busy.
 const LEAST_COMMIT_RATE: f64 = 1.0;
 
-/// If a follower has responded within this many seconds, it cannot have begun to hang since its own
-/// series were sampled.
+/// A follower that responded less than this many seconds ago is not hanging. Its own series can
+/// then be trusted, even if they were sampled before the leader's.
 const JUST_HEARD: f64 = 1.0;
-/// A follower's storage explains a round trip of up to this many typical appends and applies.
+/// A round trip to a follower may take this many times its median append plus its median apply
+/// without the network being suspected, because a response may wait for both.
 const WORK_PER_ROUND_TRIP: f64 = 2.0;
 
 /// The findings about one group.
 pub(crate) struct GroupFindings<'a> {
     pub evidence: &'a Evidence,
     pub replicas: SortedMap<&'a str, &'a Replica>,
-    /// The remainders of the members that have not promoted this group.
+    /// Stand-ins for the members that have no series of this group, by ID. Each is the member's
+    /// remainder: the series that all groups on its node share.
     pub peer_remainders: SortedMap<&'a str, &'a Replica>,
     /// The leader that serves the group.
     pub serving: Option<&'a Replica>,
@@ -105,8 +107,9 @@ impl<'a> GroupFindings<'a> {
             unattributed: None,
             is_saturated: false,
         };
-        // Skip the checks of the group for remainders. Their series sum the elections and the load
-        // of many groups, and so exceed the limits for one.
+        // Stop here if this "group" consists of the series that many groups share (`counts`). Those
+        // sum the elections and the load of all of them, and so would exceed the limits for one
+        // group.
         if members.clone().any(|replica| replica.counts.is_some()) {
             return findings;
         }
@@ -164,8 +167,9 @@ impl<'a> GroupFindings<'a> {
         }
         let voters: Vec<_> =
             self.replicas.values().filter(|replica| !replica.is_non_member).collect();
-        // Leave it to the pauses if they add up over the voters. Pauses that hit each leader in
-        // turn are spread so thinly that no node need have a finding.
+        // Do not blame elections if the voters' processes, taken together, were paused for long.
+        // Pauses that hit each leader in turn cause elections, yet may be too short on each node to
+        // give it a finding.
         let processes = voters.iter().filter_map(|voter| self.evidence.process_of(voter));
         let paused: f64 = processes.map(|process| process.paused_in_minute).sum();
         if paused > PAUSED_SHARE {
@@ -184,8 +188,8 @@ impl<'a> GroupFindings<'a> {
             if is_failing { replica.elections } else { 0.0 }
         });
         let interval = self.evidence.interval;
-        // Allow one more election for each node with a finding, since its restart may have cost
-        // one.
+        // Raise the limit on elections by one for each node with a finding, since that node's
+        // restart may have caused an election.
         let limit = LEADER_CHANGES + self.faulty.len() as f64;
         // Count only the stops of nodes whose process ran on. A process that restarts has a finding
         // of its own.
@@ -224,7 +228,8 @@ impl<'a> GroupFindings<'a> {
 
 /// Compares the members that a group's nodes know with the nodes that are there.
 impl GroupFindings<'_> {
-    /// Explains a lost quorum by the targets that have been down ever since a fleet started.
+    /// Blames a lost quorum on the members that have no series, if some scrape targets are down and
+    /// their Raft IDs are unknown. Those targets are probably these members.
     fn unseen_members(&self) -> Option<Finding> {
         let origin = self.replicas.values().find(|it| it.quorum_absent > TIME_TO_SHOW)?;
         let is_unseen = |id: &&str| {
@@ -253,8 +258,8 @@ impl GroupFindings<'_> {
             |it: &&Replica| it.is_serving && !it.is_non_member && !self.evidence.is_unscraped(it);
         let leaders: Vec<_> = self.replicas.values().copied().filter(serves).collect();
         for (&leader, &rival) in leaders.iter().flat_map(|a| leaders.iter().map(move |b| (a, b))) {
-            // Require the rival's sample to be from the time in which it was silent. An older
-            // sample could show a membership that has since ended.
+            // Require that `rival` was sampled after it had stopped responding to `leader`. An
+            // older sample could show a membership that has since ended.
             let is_missed = leader.followers.get(&rival.id).is_some_and(|it| {
                 it.is_silent() && self.time_into(rival, leader, it.silence) > TIME_TO_SHOW
             });
@@ -270,7 +275,8 @@ impl GroupFindings<'_> {
     }
 }
 
-/// Whether nearly all writes fail. Failed writes record no stages, so the stages then show nothing.
+/// Whether nearly all of a replica's writes fail. Only successful writes are timed by stage, so the
+/// stages then cannot show where the time goes.
 fn times_out(replica: &Replica) -> bool {
     replica.writes.error_share > 1.0 - FAILED_SHARE
 }
@@ -287,8 +293,9 @@ impl GroupFindings<'_> {
         self.large_batches(group).or_else(|| self.surge())
     }
 
-    /// Finds batches that the load has made large, and withdraws the findings that they explain. A
-    /// node in a long batch reports a stuck apply, and looks silent to the others.
+    /// Returns a finding if the load has made the group's batches large, and withdraws the findings
+    /// about single nodes that this explains. A node that applies a long batch reports a stuck
+    /// apply, and looks silent to the others.
     fn large_batches(&mut self, group: usize) -> Option<Finding> {
         let finding = self.evidence.large_batches(group)?;
         self.faulty.retain(|id, it| {
@@ -333,9 +340,9 @@ impl GroupFindings<'_> {
         {
             return None;
         }
-        // Check that the busy time went into failed or slow writes. Clients that retry at once can
-        // make nearly all writes fail within seconds of any outage, and the busy time then dates
-        // from before it.
+        // Count a replica's busy time as overload only if its writes were slow, or none succeeded.
+        // Clients that retry at once can make nearly all writes fail within seconds of any outage,
+        // while the busy time still dates from the healthy period before.
         let is_wasted = |it: &Replica| it.writes.median == 0.0 || it.writes.slow > 0.0;
         let failing = replicas.filter(|it| {
             times_out(it) && is_wasted(it) && it.commits_per_second >= LEAST_COMMIT_RATE
@@ -357,8 +364,8 @@ impl GroupFindings<'_> {
         let writes = &leader.writes;
         let is_at_fault = |id: &str| self.faulty.get(id).is_some_and(|it| it.strength >= Slow);
         let stage = dominant(writes.stages.iter());
-        // Trust the stage `waiting` only if the loop reports its ticks. Without them, a wait for
-        // the followers looks like a wait for the loop.
+        // Believe that writes wait for the leader's loop only if that loop reports its ticks
+        // (`loop_silence`). Otherwise a wait for the followers also counts as the stage `waiting`.
         let is_waiting = stage == Some("waiting") && leader.loop_silence.is_some();
         let has_standing_queue =
             writes.slow > 0.0 && writes.median > STANDING_QUEUE_SHARE * writes.slow;
@@ -430,16 +437,16 @@ impl<'a> GroupFindings<'a> {
             if self.faulty.contains_key(id.as_str()) || matches!(problem, LinkProblem::Silent(_)) {
                 continue;
             }
-            // Wait until the follower is seen to run well. Its series may have yet to show a slow
-            // disk.
+            // Skip a follower that is not yet seen to run well. The real cause may be a slow disk,
+            // which its series have yet to show.
             if let Some(replica) = self.peer(id)
                 && !self.is_seen_running(replica, leader, follower)
             {
                 continue;
             }
-            // A good link shows that the CPU waits at both of its ends are harmless. So blame the
-            // leader only if it has no good link, and a follower only if no well reached one is
-            // starved too.
+            // Waits for a CPU are harmless on a node that has a good link in spite of them. So
+            // blame the leader's waits only if it has no good link. Blame a follower's only if no
+            // follower with a good link waits too.
             let well_reached = self.well_reached(leader, problem);
             if well_reached.is_empty() {
                 if let Some(finding) = self.starvation_of_all(leader) {
@@ -511,8 +518,8 @@ impl<'a> GroupFindings<'a> {
 /// Weighs what a leader reports about its followers. The network is blamed only between nodes that
 /// are seen to run.
 impl<'a> GroupFindings<'a> {
-    /// Whether `replica` or its process started at about the time of the series of `leader`, or
-    /// later.
+    /// Whether `replica` or its process started shortly before `leader` was sampled, or after that.
+    /// The leader's series may then still describe the time when `replica` was down.
     fn has_just_started(&self, replica: &Replica, leader: &Replica) -> bool {
         let uptime = self.evidence.process_of(replica).and_then(|process| process.uptime);
         replica.has_started_late
@@ -536,7 +543,8 @@ impl<'a> GroupFindings<'a> {
             // responses, so its sample must be recent enough to show that.
             let is_newer = self.time_into(replica, leader, 0.0) >= 0.0;
             let is_slow = follower.round_trip > self.evidence.limits.round_trip;
-            // A sample older than the leader's counts only if it cannot predate the problem.
+            // Accept a sample that is older than the leader's only if it cannot predate the
+            // problem: the round trips were slow already, or the follower has just responded.
             let may_be_older =
                 if is_slow { follower.was_slow } else { follower.silence < JUST_HEARD };
             return (is_newer || may_be_older) && !replica.has_unseen_work;
@@ -544,7 +552,8 @@ impl<'a> GroupFindings<'a> {
         let time = self.time_into(replica, leader, follower.silence);
         match replica.loop_silence {
             Some(silence) => silence <= SILENCE && time - silence > TIME_TO_SHOW,
-            // For a remainder, wait longer: its node counts a loop as stalled only after a delay.
+            // This "replica" stands for all groups that share their series on a node. Wait longer,
+            // because the node counts a group's loop as stalled only after a delay.
             None if replica.counts.is_some() => {
                 time > SILENCE + TIME_TO_SHOW && !self.evidence.is_heard_by(leader, &replica.id)
             }
@@ -749,8 +758,9 @@ impl<'a> GroupFindings<'a> {
     }
 }
 
-/// Returns what was timed of a running replica. Its appends are known to include the flush only in
-/// a `Ready` loop, which always reports when its entries are durable.
+/// Returns the timing of a running replica's log appends, which a diagnosis cites to rule out its
+/// disk. The timing is known to include the flush only in a raft-rs `Ready` loop, which always
+/// reports when its entries are durable.
 fn how_it_runs(replica: &Replica) -> Running {
     if replica.has_unseen_work || replica.appends.median == 0.0 {
         return Running::Untimed;

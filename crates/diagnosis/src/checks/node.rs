@@ -18,14 +18,15 @@ const LONGEST_SNAPSHOT_BUILD: f64 = 30.0;
 const LONGEST_STARVATION: f64 = 30.0;
 /// A process that has been down for this many seconds has stopped restarting.
 const LONGEST_RESTART: f64 = 30.0;
-/// Waits for a CPU explain a process's pauses if they are this many times as long as the pauses,
-/// and as the waits of its peers.
+/// A process's pauses are blamed on a lack of CPU time if it waits for a CPU this many times as
+/// long as it is paused, and this many times as long as its peers wait.
 const WAIT_RATIO: f64 = 2.0;
-/// If appends and applies differ by less than this factor, both may have been timed over the same
-/// turns of a loop.
+/// A raft-rs `Ready` loop that does not mark its appends and applies can report a whole turn as the
+/// duration of both. If the two durations differ by less than this factor, it is therefore unknown
+/// which operation is the slow one.
 const ALIKE_RATIO: f64 = 2.0;
-/// A follower's slow operation does not explain late commits that take this many times as long as
-/// the operation.
+/// If late commits take this many times as long as a follower's slow append or apply, that follower
+/// is not blamed for them.
 const COMMIT_RATIO: f64 = 2.0 * PEER_RATIO;
 const MINUTE: f64 = 60.0;
 
@@ -65,7 +66,8 @@ pub(crate) fn of_replica(evidence: &Evidence, replica: &Replica) -> Option<Findi
     Some(Node::of(evidence, replica).finding(judge_replica(evidence, replica)?))
 }
 
-/// Like [`of_replica`], for a caller that makes its own finding.
+/// Returns what is wrong with a replica or its process. Unlike [`of_replica`], it returns the bare
+/// fault, for a caller that words its own finding.
 pub(super) fn judge_replica(evidence: &Evidence, replica: &Replica) -> Option<NodeFault> {
     let process = evidence.process_of(replica);
     // Check the scrapes first. A lost process's series stay visible through its first failed
@@ -83,8 +85,8 @@ pub(super) fn judge_replica(evidence: &Evidence, replica: &Replica) -> Option<No
     }
 }
 
-/// Returns what is wrong with a process as a whole. `member` is
-/// a peer that knows that node, with the node's ID.
+/// Returns what is wrong with a process as a whole. `member`, if given, holds a replica whose group
+/// includes the process's node, and the ID that the node has in that group.
 pub(crate) fn of_process(
     evidence: &Evidence,
     process: &Process,
@@ -94,7 +96,8 @@ pub(crate) fn of_process(
     Some(node.finding(fault))
 }
 
-/// Like [`of_process`], for a caller that makes its own finding.
+/// Returns the node of a process, and what is wrong with that process. Unlike [`of_process`], it
+/// leaves the wording of the finding to the caller.
 pub(super) fn judge_process(
     evidence: &Evidence,
     process: &Process,
@@ -110,8 +113,9 @@ pub(super) fn judge_process(
             Check::Replica(_) => None,
         })
     })?;
-    // Report the cluster that the peer knows, since the process's own labels may lack it. Keep the
-    // process's own key, so that all findings about it are merged.
+    // Name the cluster as the peer knows it, since the process's own labels may lack it. But derive
+    // `key` from the process's own labels, so that all findings about the process share it and are
+    // merged.
     let key = Node::new(evidence, &process.cluster, id, &process.instance).key;
     let mut node = Node::new(evidence, cluster, id, &process.instance);
     node.key = key;
@@ -156,8 +160,8 @@ fn is_in_touch(evidence: &Evidence, process: &Process, id: &str) -> bool {
         observer.followers.get(id).is_some_and(responds)
             || observer.counts.as_ref().is_some_and(|counts| counts.hears(id))
     };
-    // Following the node shows that it is alive, except for the node itself, and for a learner,
-    // which keeps following a dead leader.
+    // A replica that still has `id` as its leader shows that this node is alive. That does not hold
+    // for the node itself, nor for a learner, which keeps following a dead leader.
     let follows = |it: &Replica| it.follows(id) && it.id != id && !it.is_learner;
     // A voter also follows a dead leader until its election timeout. So check whether the leader of
     // another group, which notices sooner, misses the node.
@@ -165,8 +169,9 @@ fn is_in_touch(evidence: &Evidence, process: &Process, id: &str) -> bool {
         it.followers.get(id).is_some_and(Follower::is_silent)
             && !evidence.members(it.group).any(follows)
     };
-    // Where groups share their series, it is enough that most of a node's groups miss this one.
-    // Among many groups, some leader is always too new to have noticed.
+    // Where groups share their series, only counts are known. The node `id` counts as missed if it
+    // is silent in over half of the groups that a peer leads with it. Requiring all would fail,
+    // because among many groups some leader is always too new to have noticed.
     let mostly_misses = |it: &Replica| {
         let counts = it.counts.as_ref().and_then(|it| it.served.get(id).zip(it.awaiting.get(id)));
         counts.is_some_and(|(served, awaiting)| (1.0..2.0 * awaiting).contains(served))
@@ -229,8 +234,8 @@ fn usual(evidence: &Evidence, process: &Process, value: fn(&Process) -> f64) -> 
     mean(evidence.processes.values().filter(is_peer).map(value))
 }
 
-/// Returns how long a wait for a CPU a peer shows to be harmless: its own `wait`, or 0 if that peer
-/// is `paused` too.
+/// Returns the `wait` of a peer for a CPU if it has done that peer no harm, or 0 if the peer is
+/// `paused` too. The result is a baseline for judging the waits of another process.
 fn harmless_wait(wait: f64, paused: f64) -> f64 {
     if paused > PAUSED_SHARE { 0.0 } else { wait }
 }

@@ -11,7 +11,8 @@ use tachometer_catalogue::meaning::{Topic, topic};
 use tachometer_catalogue::thresholds::{ERROR_SHARE, FAILED_SHARE};
 use tachometer_query::Labels;
 
-/// A follower is fast if commits wait for it for fewer seconds per second.
+/// A follower counts as fast if commits spend less than this many seconds per second waiting for
+/// it.
 const SLIGHT_QUORUM_WAIT: f64 = 0.1;
 
 pub(crate) fn name_of(alert: &Labels) -> &str {
@@ -22,7 +23,7 @@ pub(crate) fn topic_of(alert: &Labels) -> Option<Topic> {
     topic(name_of(alert))
 }
 
-/// What a replica reports.
+/// The kind of trouble that a replica's alert reports. It decides which finding explains the alert.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Symptom<'a> {
     /// A problem with the peer that has this ID.
@@ -166,8 +167,9 @@ impl GroupFindings<'_> {
         Some(Node::of(self.evidence, replica).finding(has_slow_turns(replica)?))
     }
 
-    /// Returns the finding for a replica whose slowest operations are in `stage`, if that is a
-    /// stage of its own storage.
+    /// Blames a replica's disk or state machine if `stage`, in which its slowest writes spend their
+    /// time, is `log_write` or `apply`. Returns `None` if a pause of the process may explain that
+    /// time.
     fn occasionally_slow(&self, replica: &Replica, stage: &str) -> Option<Finding> {
         let fault = match stage {
             "log_write" if !replica.appends.is_interrupted => NodeFault::WritesWaitForLog,
@@ -177,8 +179,9 @@ impl GroupFindings<'_> {
         Some(Node::of(self.evidence, replica).finding(fault))
     }
 
-    /// Returns the group's problem if it has just cost `replica` an election. A request that is
-    /// caught in an election is slow in whichever stage it was.
+    /// Returns the finding about the whole group if `replica` has just seen a change of leader.
+    /// That takes precedence over the stages of slow requests, because an election delays a request
+    /// in whichever stage it happens to be.
     fn election_of(&self, replica: &Replica) -> Option<&Finding> {
         self.unattributed.as_ref().filter(|_| replica.has_new_leader)
     }
@@ -188,23 +191,24 @@ impl GroupFindings<'_> {
             return elections.clone();
         }
         let stage = match dominant(leader.slow_stages.iter()) {
-            // If the writes mostly waited, use the stage of a stall. Those that queue behind a
-            // stall wait for as long as it lasts.
+            // If the writes mostly waited in the queue, look for a long append or apply that held
+            // them up, and use its stage. Writes behind it wait for as long as it lasts.
             stage @ (Some("waiting") | None) => leader.stall().or(stage),
             stage => stage,
         };
         let slow_turns = self.slow_turns(leader);
-        // Blame a stage only if its operations were measured to be slow. Fast writes have a longest
-        // stage too, and a queue makes writes wait for fast applies. For the log, slow writes are
-        // enough, because its flush may not be timed.
+        // Blame the log or the state machine only if its operations were measured to be slow. The
+        // longest stage alone proves nothing: fast writes have one too, and a queue makes writes
+        // wait for fast applies. For the log, slow writes are proof enough, because its flush may
+        // not be timed.
         let is_slow = |it: &Operations| it.longest > 0.0 || it.slow > 0.0 || slow_turns.is_some();
         let measured = stage.filter(|stage| match *stage {
             "apply" if leader.applies.median > 0.0 => is_slow(&leader.applies),
             _ => is_slow(&leader.appends) || leader.writes.slow > 0.0,
         });
         if let Some(finding) = measured.and_then(|stage| self.occasionally_slow(leader, stage)) {
-            // Prefer the slow turns: the time of a turn that both appends and applies can land in
-            // either stage.
+            // If the loop has slow turns that both append and apply, report those instead. Their
+            // time can be counted in either stage, so the stage proves nothing.
             return slow_turns.unwrap_or(finding);
         }
         // If the followers are fast, blame the leader's long appends or turns whatever the stage.
@@ -236,8 +240,8 @@ impl GroupFindings<'_> {
             .unwrap_or_else(|| Finding::unexplained(leader, known))
     }
 
-    /// Returns the fault of the follower that commits wait for, or else of another, or of the
-    /// group.
+    /// Returns the finding that best explains slow replication. It prefers the follower that
+    /// commits mostly wait for, then the follower with the worst fault, then the group as a whole.
     fn fault_of_replication(&self, leader: &Replica) -> Option<&Finding> {
         let waits = leader.followers.iter().map(|(id, follower)| (id, &follower.quorum_wait));
         let of_awaited = dominant(waits).and_then(|id| self.faulty.get(id));
@@ -317,8 +321,8 @@ impl GroupFindings<'_> {
             let is_tolerated = |it: &Finding| {
                 is_steady && [DOWN, RESTARTS].contains(&it.cause) || self.is_harmless(it)
             };
-            // Drop a vague finding too. The page outlasts the suffering, and a steady group must
-            // not be said to lack progress.
+            // Also drop an undecided finding that names no node. The alert keeps firing after the
+            // requests have recovered, and a steady group must not be said to lack progress.
             let is_vague = |finding: &Finding| {
                 is_steady && finding.strength == Undecided && finding.node.is_none()
             };

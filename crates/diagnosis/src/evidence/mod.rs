@@ -20,13 +20,15 @@ const SILENCING: [&str; 7] =
 /// The conditions that can make a replica respond late.
 const SLOWING: [&str; 4] = ["log_slow", "apply_slow", "log_stalled", "apply_stalled"];
 
-/// A follower that has not responded for this many seconds is silent, and so is a loop.
+/// A follower counts as silent once it has not responded for this many seconds. So does a Raft loop
+/// that has not run for as long.
 pub(crate) const SILENCE: f64 = 3.0;
 /// An absence of the quorum for more seconds than this is too long to be an ordinary election.
 pub(crate) const LONG_ABSENCE: f64 = 10.0;
 /// The seconds after which a stuck node shows it in its own series.
 pub(crate) const TIME_TO_SHOW: f64 = 2.0;
-/// The share of a slow write that one operation must take to account for it.
+/// An append or apply explains a slow write if it takes at least this share of the write's
+/// duration.
 const STALL_SHARE: f64 = 0.5;
 
 /// One replica whose series are visible. A value is 0 if it is negligible or unknown.
@@ -41,77 +43,85 @@ pub(crate) struct Replica {
     pub group: usize,
     /// The values of [`Roster::group_labels`].
     pub group_key: Vec<String>,
-    /// The age of its newest sample. Use [`Evidence::age`].
+    /// The age of the replica's newest sample. [`Evidence::age`] adds the delay of a relaying
+    /// fleet.
     pub sample_age: f64,
-    /// What it sees of its chain, if it is a node of one.
+    /// The replica's view of its BFT chain, or `None` for a Raft replica.
     pub chain: Option<Box<ChainStatus>>,
-    /// If this is a node's remainder, the counts of that node's groups.
+    /// The node's groups, counted by condition. It is set only if this "replica" is a node's
+    /// remainder: the series that all groups on that node share.
     pub counts: Option<Box<Counts>>,
-    /// The name of its group, if it is promoted from a remainder.
+    /// The name of the replica's group, if the replica normally shares its node's series and has
+    /// been promoted to series of its own.
     pub promoted: Option<String>,
     pub is_stopped: bool,
-    /// If it is stopped, whether its node still runs in another group.
+    /// If the replica is stopped, whether its node still runs in another group.
     pub runs_elsewhere: bool,
-    /// How often it was seen to stop in the last minute.
+    /// How often the replica was seen to stop in the last minute.
     pub stops: f64,
-    /// Whether it has started in the last seconds, in a process that ran before.
+    /// Whether the replica has started in the last seconds, in a process that was already running.
     pub has_started_late: bool,
-    /// Whether it waits to be added to its group, or has been removed.
+    /// Whether the replica waits to be added to its group, or has been removed.
     pub is_non_member: bool,
     pub voters: f64,
     /// The value of `raft_failure_cause`.
     pub failure: u8,
     pub is_serving: bool,
     pub quorum_absent: f64,
-    /// The IDs of the members that it knows. They are read only if it has no quorum or is a
-    /// remainder.
+    /// The IDs of the members that the replica knows. They are read only if it has no quorum, or if
+    /// it stands for the series that a node's groups share.
     pub members: BTreeSet<String>,
-    /// The ID of the leader that it follows.
+    /// The ID of the leader that the replica follows.
     pub leader: Option<f64>,
     pub term: f64,
-    /// Whether its term and its last log index are both known to be 0.
+    /// Whether the replica's term and its last log index are both known to be 0.
     pub is_empty: bool,
     /// The changes of leader in the last minute, and whether there was one in the last seconds.
     pub leader_changes: f64,
     pub has_new_leader: bool,
-    /// The highest share of appends that it lost in the last minute to one follower.
+    /// The share of the replica's append-entries requests that failed in the last minute, for the
+    /// follower with the highest share.
     pub lost_appends: f64,
-    /// The elections that it has begun in the last minute.
+    /// The number of elections that the replica has begun in the last minute.
     pub elections: f64,
-    /// The peers that have recently answered its requests for votes.
+    /// The peers that have recently answered the replica's requests for votes.
     pub reaches: BTreeSet<String>,
-    /// Whether it has recently received entries or heartbeats.
+    /// Whether the replica has recently received entries or heartbeats.
     pub hears_leader: bool,
-    /// A learner has no election timeout, so it follows a dead leader until there is another.
+    /// Whether the replica is a learner. A learner has no election timeout, so it follows a dead
+    /// leader until there is another.
     pub is_learner: bool,
     /// The age of the oldest operation in progress, by kind.
     pub stalled: SortedMap<String, f64>,
-    /// For how long its loop has not run, although it should have.
+    /// For how many seconds the replica's loop has not run, although it should have.
     pub loop_stalled: f64,
-    /// For how long its loop has not run, if the replica reports that.
+    /// For how many seconds the replica's loop has not run, if it reports that. The loop may just
+    /// be idle.
     pub loop_silence: Option<f64>,
-    /// The longest `loop_silence` in its last samples.
+    /// The longest `loop_silence` in the replica's last samples.
     pub recent_silence: f64,
-    /// Whether one of its last samples showed that its loop was stalled or blocked.
+    /// Whether one of the replica's last samples showed that its loop was stalled or blocked.
     pub was_stalled: bool,
     pub has_ready_loop: bool,
-    /// Whether it counts the slow turns that both append and apply separately. If a `Ready` loop
-    /// does not, its slow appends and applies may include each other's time.
+    /// Whether the replica has a separate counter for the slow turns of its loop that both append
+    /// and apply. If a `Ready` loop has none, its slow appends and applies may include each other's
+    /// time.
     pub counts_slow_turns: bool,
-    /// The mean duration of the slow turns that both append and apply, however rare they are, and
-    /// the share of the time that they fill.
+    /// The mean duration of the loop's slow turns that both append and apply, however rare they
+    /// are. `slow_turn_share` is the share of the time that those turns fill.
     pub slow_turn: f64,
     pub slow_turn_share: f64,
     pub appends: Operations,
     pub applies: Operations,
     pub batches: Batches,
-    /// Whether it appends or applies without reporting that, so that its storage may be slow.
+    /// Whether the replica appends or applies entries without timing that work. Slow storage then
+    /// cannot be ruled out.
     pub has_unseen_work: bool,
-    /// The snapshots that it has failed to send in the last minute.
+    /// The number of Raft snapshots that the replica has failed to send in the last minute.
     pub failed_snapshots: f64,
     /// The followers by ID. Empty unless the replica is a leader.
     pub followers: SortedMap<String, Follower>,
-    /// Whether its round trips have been slow ever since it started.
+    /// Whether the replica's round trips to its followers have been slow ever since it started.
     pub has_only_slow_links: bool,
     pub commits_per_second: f64,
     pub median_commit: f64,
@@ -119,31 +129,33 @@ pub(crate) struct Replica {
     pub reads: Requests,
     /// The share of the application's recent writes or reads that failed, whichever is larger.
     pub failed_requests: f64,
-    /// The 95th percentile of the application's requests, if it exceeds the limit, or else the
-    /// least age of the requests that hang.
+    /// How late the application's requests are, in seconds. This is their 95th percentile if that
+    /// exceeds the limit, or else a lower bound on the age of the requests that hang.
     pub late_requests: f64,
     /// The rate at which overdue requests pile up, if that is several times the rate at which the
     /// replica has lately served requests.
     pub surge: f64,
-    /// The recent time of the slowest writes, by stage.
+    /// The seconds per second that the slowest recent writes spent in each stage.
     pub slow_stages: SortedMap<String, f64>,
 }
 
 /// The recent appends or applies of a replica.
 #[derive(Debug, Default)]
 pub(crate) struct Operations {
-    /// The 99th percentile, if it exceeds its limit because of more than a single operation.
+    /// The 99th percentile of the durations, or 0 unless it exceeds its limit because of more than
+    /// a single operation.
     pub slow: f64,
     pub median: f64,
-    /// The median, if it comes from many operations or has lasted for a while.
+    /// The median duration, or 0 if it may be chance. It is trusted if it comes from many
+    /// operations, or was already noticeable in the window before.
     pub steady_median: f64,
     /// The duration of the longest operation, however rare, if it is long enough to make a write
     /// slow.
     pub longest: f64,
-    /// Whether a pause of the process may account for the long ones.
+    /// Whether a pause of the process, rather than slow storage, may explain the long operations.
     pub is_interrupted: bool,
-    /// The share of the time that they fill. An operation's whole time counts when it ends, so this
-    /// says nothing about the load after a [stall](Replica::stall).
+    /// The share of the time spent in these operations. An operation's whole duration is counted
+    /// when it ends, so just after a [stall](Replica::stall) this overstates the load.
     pub share: f64,
 }
 
@@ -159,8 +171,8 @@ pub(crate) struct Batches {
     /// The writes per second that succeed on this replica, and those that fail.
     pub writes: f64,
     pub failed_writes: f64,
-    /// The entries and the successful writes in the last minute without a slow batch, if that was
-    /// recent.
+    /// The baseline for `entries` and `writes`: their values in the most recent minute that had no
+    /// slow batch. They are 0 if there was no such minute lately.
     pub earlier_entries: Work,
     pub earlier_writes: f64,
 }
@@ -175,12 +187,13 @@ pub(crate) struct Work {
 /// The recent writes or reads of a replica.
 #[derive(Debug, Default)]
 pub(crate) struct Requests {
-    /// The 99th percentile, if it exceeds its limit because of more than a single delay.
+    /// The 99th percentile of the durations, or 0 unless it exceeds its limit because of more than
+    /// a single delay.
     pub slow: f64,
     /// The median duration, which is read only for writes.
     pub median: f64,
     pub error_share: f64,
-    /// The time per second of all successful requests, by stage.
+    /// The seconds per second that all successful requests together spent in each stage.
     pub stages: SortedMap<String, f64>,
 }
 
@@ -204,27 +217,28 @@ pub(crate) struct Follower {
 #[derive(Debug, Default)]
 pub(crate) struct ChainStatus {
     pub own: Conduct,
-    /// Whether it had voting power, and has lost it.
+    /// Whether the node had voting power, and has lost it.
     pub has_lost_power: bool,
     /// The age of the last commit if the next is overdue, and 0 if the node is known to commit.
     pub stalled: Option<f64>,
-    /// The highest of its recent heights, once it has committed.
+    /// The highest block height that the node has recently committed, once it has committed any.
     pub height: Option<f64>,
-    /// Its height one `BEHIND_WINDOW` ago, unless that was higher than now.
+    /// The node's committed height one `BEHIND_WINDOW` ago, unless that was higher than now. A peer
+    /// that is still well below this height counts as behind.
     pub earlier_height: Option<f64>,
     pub spare_power: Option<f64>,
-    /// The power that it has heard from in a view that has just failed.
+    /// The share of the voting power that the node has heard from in a view that has just failed.
     pub heard_power: Option<f64>,
     pub powers: SortedMap<String, f64>,
     /// The validators that miss their duties.
     pub absent: SortedMap<String, Conduct>,
     /// A kind of recent misbehaviour, by validator.
     pub misbehaviors: SortedMap<String, String>,
-    /// The kind of a safety violation since it started.
+    /// The kind of a safety violation that the node has seen since it started.
     pub violation: Option<String>,
-    /// The typical round trip to its nearest peer, if even that is slow.
+    /// The node's median round trip to its nearest peer, if even that is slow.
     pub slow_round_trip: Option<f64>,
-    /// The share of its storage in use, if that is nearly all.
+    /// The share of the node's storage that is in use, if that is nearly all.
     pub full_storage: Option<f64>,
 }
 
@@ -233,18 +247,20 @@ impl ChainStatus {
         self.stalled.filter(|age| *age > 0.0)
     }
 
-    /// Whether it hears too few validators to judge the others.
+    /// Whether the node hears at most a third of the voting power. Its reports of absent validators
+    /// are then not trusted.
     pub fn is_cut_off(&self) -> bool {
         self.heard_power.is_some_and(|power| power <= 1.0 / 3.0)
     }
 
-    /// Whether it sees no votes of the validator `name`.
+    /// Whether this node sees no votes of the validator `name`.
     pub fn misses_votes_of(&self, name: &str) -> bool {
         self.absent.get(name).is_some_and(|conduct| *conduct >= Conduct::DoesNotVote)
     }
 }
 
-/// The numbers of a node's groups, from its remainder. A count of 0 may have no entry.
+/// How many of a node's groups are in each condition. It is read from the node's remainder, the
+/// series that its groups share. A count of 0 may have no entry.
 #[derive(Debug, Default)]
 pub(crate) struct Counts {
     pub by_condition: SortedMap<String, f64>,
@@ -252,7 +268,7 @@ pub(crate) struct Counts {
     pub served: SortedMap<String, f64>,
     /// The number of groups that the node leads, by the ID of a follower that is silent in them.
     pub awaiting: SortedMap<String, f64>,
-    /// Its groups that no visible leader serves.
+    /// The number of the node's groups that no visible leader serves.
     pub unserved: f64,
     pub shares: f64,
 }
@@ -285,7 +301,7 @@ impl Counts {
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum ScrapeFailure {
     Refused,
-    /// It accepted the connection, but did not respond.
+    /// The process accepted the connection, but did not respond.
     NoResponse,
     Other,
 }
@@ -293,56 +309,58 @@ pub(crate) enum ScrapeFailure {
 /// A process.
 #[derive(Debug, Default)]
 pub(crate) struct Process {
-    /// The Raft IDs that it had at its last successful scrape.
+    /// The Raft IDs that the process had at its last successful scrape.
     pub ids: BTreeSet<String>,
     /// The values of [`Roster::cluster_labels`], as far as they are known.
     pub cluster: Vec<String>,
     /// Its `instance` label, which is empty for the local process.
     pub instance: String,
-    /// If it cannot be scraped, the values of [`Roster::group_labels`] in the groups that it had,
-    /// as far as they are known.
+    /// If the process cannot be scraped, the groups that it had, as far as they are known. Each is
+    /// given by its values of [`Roster::group_labels`].
     pub groups: HashSet<Vec<String>>,
-    /// Whether it had a remainder, and so may have had a replica of any group.
+    /// Whether the process's groups shared their series. Those series name no group, so it may have
+    /// had a replica of any.
     pub had_remainder: bool,
-    /// If it cannot be scraped, a rank that is higher the more recent its last successful scrape
-    /// was.
+    /// If the process cannot be scraped, a rank that is higher the more recent its last successful
+    /// scrape was.
     pub recency: u8,
-    /// The seconds from its start to its newest sample, which two different clocks have measured.
+    /// The seconds from the process's start to its newest sample. The two times come from different
+    /// clocks, so this can be negative.
     pub uptime: Option<f64>,
     pub failure: Option<ScrapeFailure>,
-    /// Whether it can be scraped, but no longer has the series of its node.
+    /// Whether the process can be scraped, but no longer has the series of its Raft node.
     pub lacks_node: bool,
-    /// Whether it was down or has restarted in the last seconds.
+    /// Whether the process was down or has restarted in the last seconds.
     pub was_down: bool,
-    /// Whether several of its last scrapes failed.
+    /// Whether several of the process's last scrapes failed.
     pub was_unscraped: bool,
-    /// Its restarts in the last two minutes.
+    /// How often the process has restarted in the last two minutes.
     pub restarts: f64,
-    /// The seconds since a fleet last scraped it.
+    /// The seconds since a fleet, tachometer's own scraper, last scraped the process.
     pub age: f64,
     /// The age of the sample from which `age` was read.
     pub sample_age: f64,
-    /// The share of the last seconds during which it did not run.
+    /// The share of the last seconds during which the process did not run.
     pub paused: f64,
-    /// The share of the last minute during which it did not run. This exceeds 1 after a pause that
-    /// began earlier.
+    /// The share of the last minute during which the process did not run. This exceeds 1 after a
+    /// pause that began earlier.
     pub paused_in_minute: f64,
-    /// The seconds per second for which its threads ran, waited for a CPU, and waited for their
-    /// quota.
+    /// The seconds per second for which the process's threads ran (`cpu`), waited for a CPU
+    /// (`cpu_wait`), and were held back by their CPU quota (`throttled`).
     pub cpu: f64,
     pub cpu_wait: f64,
     pub throttled: f64,
     pub cpu_wait_in_minute: f64,
-    /// The most seconds for which it may have been paused in the last minute, also before its first
-    /// sample.
+    /// An upper bound on the seconds for which the process was paused in the last minute. It
+    /// includes the pauses before its first sample.
     pub most_paused: f64,
 }
 
 #[derive(Debug)]
 pub(crate) struct Evidence {
     pub limits: Latencies,
-    /// The scrape interval. A long one stretches the windows, so that a "minute" here can be
-    /// several.
+    /// The scrape interval. A long one stretches the windows of all queries, so "the last minute"
+    /// in the evidence can then mean several minutes.
     pub interval: Interval,
     /// The replicas of the groups that have alerts, and possibly others.
     pub replicas: Vec<Replica>,
@@ -388,15 +406,16 @@ impl Process {
         self.restarts > 1.0
     }
 
-    /// Whether its node should be there, and is not seen.
+    /// Whether the process's node is missing: the process cannot be scraped, or no longer exports
+    /// the node's series.
     pub fn is_absent(&self) -> bool {
         self.failure.is_some() || self.lacks_node
     }
 
     /// Whether this process may have had a replica in the group of `peer`.
     pub fn may_know(&self, peer: &Replica) -> bool {
-        // The process may have had any group if its groups are unknown. If it had a remainder, it
-        // may have had any group that a peer has promoted.
+        // Any group matches if the process's groups are unknown. If they shared their series
+        // (`had_remainder`), so does any group that `peer` has promoted from such shared series.
         let may_be_any = self.groups.is_empty() || (self.had_remainder && peer.promoted.is_some());
         may_be_equal(&self.cluster, &peer.cluster)
             && (may_be_any || self.groups.contains(&peer.group_key))
@@ -410,14 +429,14 @@ impl Follower {
 }
 
 impl Replica {
-    /// Whether its loop has lately not run while that of `leader` did. A silence that both shared
-    /// is that of an idle group.
+    /// Whether this replica's loop has lately stopped running while that of `leader` ran on. If
+    /// both loops were silent, the group was merely idle.
     pub fn was_stuck(&self, leader: &Replica) -> bool {
         self.was_stalled || self.recent_silence > leader.recent_silence + SILENCE
     }
 
-    /// Returns the stage of an unusually long append or apply that accounts for its slow or failed
-    /// writes.
+    /// Returns `log_write` or `apply` if one such operation took unusually long, and long enough to
+    /// account for this replica's slow or failed writes.
     pub fn stall(&self) -> Option<&'static str> {
         let least = if self.writes.slow > 0.0 {
             SILENCE.min(STALL_SHARE * self.writes.slow)
@@ -484,8 +503,8 @@ impl Evidence {
     /// Returns the age of a replica's series in seconds.
     pub fn age(&self, replica: &Replica) -> f64 {
         match self.process_of(replica) {
-            // A fleet relayed the series together with their age at that time, so the two ages add
-            // up.
+            // The series came through a fleet, tachometer's own scraper, which reported how old
+            // they were when it passed them on. Add the time that has gone by since then.
             Some(process) if process.sample_age == replica.sample_age => {
                 replica.sample_age + process.age
             }
@@ -507,9 +526,9 @@ impl Evidence {
         self.processes.get(&(replica.instance.clone(), replica.cluster.clone()))
     }
 
-    /// Returns the keys of the processes with this `instance` whose cluster agrees with `labels`.
-    /// Without `labels`, any cluster does, as for a fleet's series, whose targets have unique
-    /// names.
+    /// Returns the keys of the processes that have this `instance`, and whose cluster agrees with
+    /// `labels`. Without `labels`, any cluster matches. That suits a fleet's series about its
+    /// scrape targets, whose names are unique.
     pub fn processes_at(
         &self,
         instance: &str,
@@ -521,7 +540,8 @@ impl Evidence {
         named.filter(|(_, own)| may_be_equal(own, &cluster)).cloned().collect()
     }
 
-    /// Adds the process of a series that has one of its Raft IDs.
+    /// Records that the process which exports the series with these `labels` has the Raft ID in
+    /// them. Adds the process if it is new, and returns it.
     pub fn add_process(&mut self, labels: &Labels) -> &mut Process {
         let instance = self.relays.process(labels).unwrap_or_default().to_owned();
         let cluster: Vec<String> = self.roster.cluster_of(labels);
@@ -576,7 +596,8 @@ impl Evidence {
         of_cluster.filter_map(|it| Some((it, it.counts.as_deref()?))).collect()
     }
 
-    /// Returns the remainder of the node `id`, unless several nodes have that ID.
+    /// Returns the series that the groups on the node `id` share, with their counts. Returns `None`
+    /// if there are none, or if several nodes have that ID.
     pub fn remainder(&self, cluster: &[String], id: &str) -> Option<(&Replica, &Counts)> {
         let mut found = self.remainders(cluster);
         found.retain(|(remainder, _)| remainder.id == id);
@@ -591,7 +612,8 @@ impl Evidence {
         of(&counts.served) > of(&counts.awaiting) + counts.most(&["idle"])
     }
 
-    /// Returns the remainders of the known members of `group` that have not promoted it.
+    /// Returns a stand-in for each known member of `group` that has no series of this group, by ID.
+    /// The stand-in is the member's remainder: the series that all groups on its node share.
     pub fn peer_remainders(&self, group: usize) -> SortedMap<&str, &Replica> {
         let mut peer_remainders = SortedMap::new();
         for replica in self.members(group).filter(|replica| replica.promoted.is_some()) {

@@ -15,10 +15,12 @@ use tachometer_query::{Labels, QueryError};
 
 /// The ranges over which rates are taken. The first one that holds two samples is used.
 const WINDOWS: [&str; 3] = ["15s", "50s", "2m"];
-/// Operations must fill this share of the time for their 99th percentile to be more than chance.
+/// A slow 99th percentile of appends or applies is taken for more than chance if those operations
+/// fill over this share of the time.
 pub(crate) const FREQUENT_SHARE: f64 = 0.1;
 
-/// A scrape that fails within this many seconds was refused, and has not timed out.
+/// A scrape that fails within this many seconds is taken to have been refused, not to have timed
+/// out.
 const AT_ONCE: f64 = 0.9;
 
 /// A loop's silence of up to this many seconds between two turns is negligible.
@@ -26,7 +28,7 @@ const USUAL_LOOP_SILENCE: f64 = 1.0;
 
 /// The largest factor by which a bucket's upper bound exceeds a duration in that bucket.
 const BUCKET_RATIO: f64 = 2.5;
-/// The median of this many operations is more than chance, however long their window is.
+/// The median of this many appends or applies is trusted, however long the window that holds them.
 const MANY_OPERATIONS: u32 = 15;
 
 /// The share of its storage beyond which a node is running out of it.
@@ -40,7 +42,8 @@ const FASTEST: f64 = 0.001;
 /// limit.
 const ALWAYS_SLOW_SHARE: f64 = 0.5;
 
-/// Joins the expressions for each of [`WINDOWS`].
+/// Returns a query that evaluates `expression` over the shortest of the [`WINDOWS`] for which it
+/// has a result.
 pub(crate) fn recent(expression: impl Fn(&str) -> String) -> String {
     format!("({})", WINDOWS.map(expression).join(" or "))
 }
@@ -155,8 +158,9 @@ impl Evidence {
         Ok(())
     }
 
-    /// Like [`Self::of_process`], for the series of a fleet, which have the fleet's own cluster
-    /// labels.
+    /// Calls `set` with each sample of a query and the process that it is about. Unlike
+    /// [`Self::of_process`], it matches by `instance` alone. A fleet's series about its scrape
+    /// targets have the cluster labels of the fleet, not those of the target.
     fn of_target(
         &mut self,
         run: Run<'_>,
@@ -239,7 +243,7 @@ impl Evidence {
         Ok(())
     }
 
-    /// Reads whether each process gets to run.
+    /// Reads whether each process gets to run: its failed scrapes, restarts, pauses and CPU time.
     pub fn read_processes(&mut self, run: Run<'_>) -> Result<(), QueryError> {
         self.of_target(run, "fleet_target_age_seconds", |process, value| process.age = value)?;
         self.of_target(run, "time() - timestamp(fleet_target_age_seconds)", |process, value| {
@@ -295,8 +299,9 @@ impl Evidence {
         read("time() - timestamp(raft_node_info)", |replica, _, value| replica.sample_age = value)?;
         read("raft_running == 0", |replica, _, _| replica.is_stopped = true)?;
         read("resets(raft_running[1m]) > 0", |replica, _, value| replica.stops = value)?;
-        // Exclude promoted replicas: their series begin when their trouble does, not when they
-        // start.
+        // Find the replicas whose series began in the last 10 s, in an older process. Exclude those
+        // that were promoted from shared series to their own: such series begin when the replica's
+        // trouble does, not when it starts.
         read(
             &format!(
                 "raft_running == 1 unless raft_running offset 10s == 1 \
@@ -418,9 +423,9 @@ impl Evidence {
         Ok(())
     }
 
-    /// Discounts the rare long operations that a pause of their process may have interrupted. Such
-    /// an operation can end one sample after the pause was counted, so it stays in each window
-    /// after the pause has left it.
+    /// Keeps storage from being blamed for the rare long appends and applies that a pause of their
+    /// process may have interrupted. Such an operation can end one sample after the pause was
+    /// counted, so a query's window can still hold the operation when it no longer holds the pause.
     fn discount_pauses(&mut self) {
         for index in 0..self.replicas.len() {
             let Some(process) = self.process_of(&self.replicas[index]) else { continue };
@@ -446,8 +451,9 @@ impl Evidence {
             replica.chain =
                 Some(Box::new(ChainStatus { own: Conduct::of(value), ..ChainStatus::default() }));
         })?;
-        // Skip these queries if no replica is in a chain. With no replicas at all, run them,
-        // because `evidence_queries` lists all queries that way.
+        // Skip the remaining queries if no replica is in a BFT chain. Run them if there are no
+        // replicas at all: `evidence_queries` collects every query by running this code on empty
+        // evidence.
         if !self.replicas.is_empty() && self.replicas.iter().all(|it| it.chain.is_none()) {
             return Ok(());
         }
@@ -643,8 +649,8 @@ impl Evidence {
     }
 
     fn read_counts(&mut self, run: Run<'_>) -> Result<(), QueryError> {
-        // Skip these queries if no groups share their series. With no replicas at all, run them,
-        // because `evidence_queries` lists all queries that way.
+        // Skip these queries if no groups share their series. Run them if there are no replicas at
+        // all: `evidence_queries` collects every query by running this code on empty evidence.
         if !self.replicas.is_empty() && !self.roster.has_remainder() {
             return Ok(());
         }
@@ -653,8 +659,8 @@ impl Evidence {
         })?;
         self.of_replica(run, "raft_node_state{remainder!=\"\"}", |remainder, labels, _| {
             remainder.members.insert(id_of(labels).to_owned());
-            // Do not judge a remainder's applies. Telling a slow state machine from large batches
-            // needs the series of a single group.
+            // These series sum many groups, so do not call their applies slow. Telling a slow state
+            // machine from large batches needs the series of a single group.
             remainder.applies.slow = 0.0;
         })?;
         let unserved = unserved_groups(&self.roster.roles.nodes());
@@ -677,8 +683,8 @@ impl Evidence {
     }
 }
 
-/// Forgets the writes and executions that are slow for a Raft client, but not for views with this
-/// `timeout`.
+/// Judges a BFT validator's log writes and block executions by limits that follow from its view
+/// `timeout`. It clears the signs of slowness that exceed only the limits for Raft.
 fn apply_view_limits(replica: &mut Replica, timeout: f64) {
     for (name, operations, limit) in [
         ("log_write", &mut replica.appends, limits::write(timeout)),

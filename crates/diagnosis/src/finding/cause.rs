@@ -5,7 +5,7 @@
 pub(crate) struct FaultCause {
     /// The value of the annotation `diagnosis_cause`.
     pub name: &'static str,
-    /// Continues the sentence "All 3 nodes".
+    /// The predicate for a fault that every node has, such as "are down" in "All 3 nodes are down".
     pub of_all: &'static str,
     /// The health component at fault.
     pub component: Option<&'static str>,

@@ -15,18 +15,18 @@ const MAX_NAMES: usize = 5;
 pub(crate) enum Reason {
     /// A cause that any node can have.
     OfNode(NodeFault),
-    /// Its process runs without it.
+    /// The validator's process runs, but its consensus has stopped.
     Stopped,
-    /// This share of its storage is in use.
+    /// The validator's storage is nearly full: this share is in use.
     FullStorage(f64),
     CutOff,
     HearsNobody,
     /// The validator hears from only this share of the power.
     HearsFew(f64),
-    /// It hears the others, but they do not hear it.
+    /// The validator hears the others, but they do not hear it.
     Unheard,
     SlowRoundTrips(f64),
-    /// Another node reports its conduct.
+    /// Another node reports that the validator misses its votes or proposals.
     Absent {
         conduct: Conduct,
         power: f64,
@@ -106,10 +106,10 @@ impl Reason {
 
 /// How a visible validator fails.
 pub(crate) enum Symptom {
-    /// Its last commit has this age.
+    /// The validator has committed nothing for this many seconds.
     Stalled(f64),
     LostPower,
-    /// It lacks this many blocks that a peer has.
+    /// The validator lacks this many blocks that `peer` has.
     Behind {
         blocks: f64,
         peer: String,
@@ -165,7 +165,7 @@ impl Fault {
 pub(crate) enum Halt<'a> {
     /// These validators do not vote.
     Silent(Vec<(&'a str, f64)>),
-    /// The views of this leader fail.
+    /// The views that this validator leads fail, so too few views in a row succeed for a commit.
     Blocked(&'a str, f64),
     Partition,
     SlowRoundTrips(f64),

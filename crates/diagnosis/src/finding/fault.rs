@@ -15,7 +15,8 @@ const DISK_OR_STATE_MACHINE: &str =
 /// The most targets that a sentence lists.
 const MAX_TARGETS: usize = 5;
 
-/// How much a finding explains, in ascending order.
+/// How severe a finding is, in ascending order. Of several findings about one node, the strongest
+/// is shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Strength {
     Undecided,
@@ -319,7 +320,8 @@ impl Display for NodeFault {
     }
 }
 
-/// Says that a node cannot be scraped, and for how long if `age` is known. Only a fleet reports it.
+/// Returns the words that say that a node cannot be scraped, and for how long. `age` is 0 if that
+/// is unknown, which it is unless a fleet, tachometer's own scraper, reports it.
 fn unscraped(age: f64) -> String {
     if age == 0.0 {
         return "cannot be scraped".to_owned();
@@ -510,7 +512,7 @@ pub(crate) enum Unexplained {
     WritesLate {
         node: String,
     },
-    /// `stage` is the one that takes most of their time.
+    /// A node's writes are slow. `stage` is the one in which they spend most of their time.
     WritesSlow {
         node: String,
         stage: Option<String>,
@@ -535,8 +537,9 @@ impl GroupFault {
         match self {
             Self::NodesKeepStopping { .. } => RESTARTS,
             Self::Elections { lost_appends: 0.0, .. } => ELECTIONS,
-            // Say `down` only if there are as many dead targets as missing members. With more, some
-            // target is another service, and it is not known which.
+            // Give the cause `down` only if there are as many dead scrape targets as missing
+            // members. With more targets, some belong to another service, and it is not known
+            // which.
             Self::UnseenMembers { members, targets, all_refuse: true }
                 if targets.len() == members.len() =>
             {

@@ -29,7 +29,7 @@ pub(crate) struct Finding {
     pub cluster: Vec<String>,
     pub cause: FaultCause,
     pub strength: Strength,
-    /// The groups that it affects, if they share their series.
+    /// The groups that the fault affects. It is set only where many groups share their series.
     pub extent: Option<Extent>,
     statement: Statement,
 }
@@ -129,8 +129,9 @@ impl Finding {
         Finding::of_group(replica, GroupFault::Unexplained(known))
     }
 
-    /// Like [`Self::unexplained`], for an alert that may have outlasted its cause. The finding has
-    /// the lowest strength, so that any other one replaces it.
+    /// Returns a finding without a cause, for an alert that may still fire after its cause has
+    /// passed. Unlike [`Self::unexplained`], it has the lowest strength, so any other finding
+    /// replaces it.
     pub fn lingering(replica: &Replica, known: Unexplained) -> Finding {
         Finding::unexplained(replica, known).with_strength(Strength::Undecided)
     }
@@ -204,11 +205,12 @@ pub(crate) fn merge(
 
     let mut of_all = Vec::new();
     for (cluster, (nodes, voters)) in clusters {
-        // The example is a node that is still at fault, if there is one.
+        // Choose the finding that "All N nodes ..." would cite as its example. Prefer a node that
+        // is still at fault to one that has recovered.
         let first = nodes.values().flatten().min_by_key(|it| it.strength == Strength::Recovered);
         let Some(&first) = first else { continue };
-        // An undecided finding with a cause does not count. Otherwise nodes that have each stopped
-        // one group would be reported as all down.
+        // A finding that has a cause but is undecided does not count towards "all nodes". Otherwise
+        // nodes that have each stopped one group would be reported as all down.
         let is_decided = |it: &Finding| it.strength != Strength::Undecided || it.cause == UNKNOWN;
         let is_same = |other: &Option<&Finding>| {
             other.is_some_and(|it| it.cause == first.cause && is_decided(it))

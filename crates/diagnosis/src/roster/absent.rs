@@ -37,8 +37,9 @@ pub(crate) fn vanished(roles: &Roles, run: Run<'_>) -> Result<Vec<Labels>, Query
         "group by ({cluster}, {groups}) ({grouped}) unless on ({cluster}, {groups}) raft_commit_index"
     ))?;
     if !run("count(up)")?.is_empty() {
-        // Prefer a node's remainder to its other series. The series of a promoted group end when it
-        // is demoted, although the group still runs.
+        // Remember a node by the series that its groups share (`remainder`), if it has them. A
+        // group's own series are temporary there, and their end does not mean that the group is
+        // gone.
         let remainder =
             format!("last_over_time(raft_node_info{{remainder!=\"\"}}[{MEMORY_HOURS}h])");
         vanished.extend(run(&format!(

@@ -1,4 +1,5 @@
-//! Finds the roles of labels from the IDs and the memberships of the replicas.
+//! Infers the role of each label, which is whether it separates clusters or the nodes of one group,
+//! from the IDs and the memberships of the replicas.
 //!
 //! Suppose that a replica lists a member that its group lacks, and that a replica in another group
 //! has that member's ID and lacks the first replica. The two then belong to one group, and the
@@ -64,13 +65,14 @@ impl<'a> Inference<'a> {
         sort::inserted(others.filter(|name| self.given.leaves_open(name)))
     }
 
-    /// Whether memberships beyond those in `states` can change the result.
+    /// Whether reading more memberships (`raft_node_state`) than those in `states` could change
+    /// which labels are taken to separate nodes.
     pub fn needs_memberships(&self, roles: &Roles, states: &Samples) -> bool {
         let may_divide = |name| {
             FAILURE_DOMAINS.contains(&name) && Self::are_disjoint(roles, name, states).is_none()
         };
-        // Memberships cannot matter if all replicas have one ID, because such replicas are never
-        // joined.
+        // Memberships cannot matter if all replicas have the same ID, because two such replicas are
+        // never put into one group.
         let has_several_ids = self.replicas.iter().any(|it| id_of(it) != id_of(self.replicas[0]));
         let is_open = |name| !roles.is_node(name) || may_divide(name);
         has_several_ids && self.varying().into_iter().any(is_open)
@@ -94,9 +96,10 @@ impl<'a> Inference<'a> {
             .min()
     }
 
-    /// Returns the roles, and a sentence about labels that remain undecided. `states` are the
-    /// samples of `raft_node_state`. The `earlier` roles stay, because the replicas that showed
-    /// them may have gone.
+    /// Infers which labels separate clusters and which separate nodes. Returns those roles, and a
+    /// sentence about any labels that remain undecided. `states` are the samples of
+    /// `raft_node_state`. The `earlier` roles are kept, because the replicas that revealed them may
+    /// have gone.
     pub fn roles(&self, earlier: &Roles, states: &Samples) -> (Roles, Option<String>) {
         let is_present = |name: &&str| self.replicas.iter().any(|it| it.get(name).is_some());
         let usual =
@@ -162,8 +165,10 @@ impl<'a> Inference<'a> {
         Ok(None)
     }
 
-    /// Joins the replicas with their missing members, and returns the labels that still keep some
-    /// apart. Two clusters can have the same IDs, so the choice that leaves the fewest groups wins.
+    /// Gives more labels the role `node` until no further replica can be put into one group with a
+    /// member that it lacks. Returns the roles, and any labels that still keep such a pair apart.
+    /// Two clusters can have the same IDs, so of several choices the one that leaves the fewest
+    /// groups wins.
     fn completed(&self, mut roles: Roles, states: &Samples) -> (Roles, Option<BTreeSet<&'a str>>) {
         loop {
             let found = self.separators(&roles, states);
@@ -175,15 +180,16 @@ impl<'a> Inference<'a> {
         }
     }
 
-    /// Returns `roles` with `names` as labels of nodes, unless that repeats an ID in a group.
+    /// Returns `roles` with the labels `names` taken to separate nodes, which merges groups.
+    /// Returns `None` if that changes nothing, or puts the same ID into a group twice.
     fn joined(&self, roles: &Roles, names: &BTreeSet<&str>) -> Option<Roles> {
         let joined = roles.clone().with(names.iter().map(|name| (*name, "node")));
         (joined != *roles && self.repeated_ids(&joined) == self.repeated_ids(roles))
             .then_some(joined)
     }
 
-    /// Returns the sets of labels that keep replicas from their missing members, the smallest
-    /// first.
+    /// Finds pairs of replicas that are in different groups under `roles`, although one lists the
+    /// other as a member. Returns the labels in which each pair differs, the smallest set first.
     fn separators(&self, roles: &Roles, states: &Samples) -> Vec<BTreeSet<&'a str>> {
         let members = members(states);
         if members.is_empty() {

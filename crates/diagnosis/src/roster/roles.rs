@@ -10,7 +10,8 @@ use tachometer_catalogue::labels::{
 use tachometer_query::syntax::Grouping;
 use tachometer_query::{Labels, METRIC_NAME};
 
-/// The recorded series with the operator's setting, in the labels `label` and `role`.
+/// The series that records which labels the operator has declared to separate nodes or clusters.
+/// Its label `label` has the name, and `role` has `node` or `cluster`.
 pub const ROLE_SERIES: &str = "raft:label_role:info";
 
 /// Further labels that Kubernetes and people usually give to each node, or change in a rolling
@@ -31,7 +32,8 @@ pub(super) const USUAL_NODE_LABELS: [&str; 13] = [
     "statefulset_kubernetes_io_pod_name",
 ];
 
-/// The labels whose role differs from the default in the bundles' alerts. No label is in both sets.
+/// Which labels separate the nodes of a group, and which separate clusters. It holds only the
+/// differences from what the built-in alerts assume. No label is in both sets.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Roles {
     pub(super) node: BTreeSet<String>,
@@ -39,7 +41,8 @@ pub struct Roles {
 }
 
 impl Roles {
-    /// Returns the roles for rules that are written before any series is seen.
+    /// Returns roles in which the usual labels of pods and hosts separate nodes. They are for rules
+    /// that are written before any series is seen, when nothing can be inferred.
     pub fn usual() -> Roles {
         Roles::default().with(USUAL_NODE_LABELS.map(|name| (name, "node")))
     }
@@ -62,7 +65,8 @@ impl Roles {
         self.node_labels().any(|it| it == name)
     }
 
-    /// Whether the series of the nodes may decide the role of the label `name`.
+    /// Whether the role of the label `name`, which is to separate nodes or clusters, is left to
+    /// inference. It is not if the label has a fixed meaning, or already has a role.
     pub(super) fn leaves_open(&self, name: &str) -> bool {
         let is_fixed = GROUP_LABELS.contains(&name)
             || name == "remainder"
@@ -104,8 +108,8 @@ impl Roles {
                 exchange(names, &self.cluster, &self.node);
             }
             Grouping::Only(names) if cluster.clone().all(|it| has(names, it)) => {
-                // Remove no label from a list that has `instance`. It identifies a process, and
-                // needs them all.
+                // A list that has `instance` identifies a process rather than a cluster. It needs
+                // the labels that separate nodes too, so remove none from it.
                 let removed = if has(names, "instance") { &BTreeSet::new() } else { &self.node };
                 exchange(names, removed, &self.cluster);
             }

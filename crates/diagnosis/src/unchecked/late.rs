@@ -7,8 +7,8 @@ use tachometer_catalogue::pushgateway::{self, NODE};
 use tachometer_query::QueryError;
 use tachometer_support::late::{late_seconds, max_relayed_seconds};
 
-/// Returns the age in seconds of each replica's newest sample, if that is late at the shortest
-/// scrape interval.
+/// Returns the age in seconds of each replica's newest sample, if that may be too old. It uses the
+/// strictest limit, that for the shortest scrape interval. [`sentence`] then applies the real one.
 pub(crate) fn ages(run: Run<'_>) -> Result<Samples, QueryError> {
     run(&format!("time() - timestamp(raft_commit_index) >= {}", late_seconds(SHORTEST_INTERVAL)))
 }
@@ -50,8 +50,8 @@ pub(crate) fn of_old_values(
             "The newest samples of a canary are at least {canary_limit} s old, so its requests are not checked."
         ));
     }
-    // One Pushgateway group that is no longer pushed is enough for a doubt about a replica, unless
-    // the group's other labels name another node.
+    // Suspect a replica's values of being stale as soon as one Pushgateway group is no longer
+    // pushed, unless that group's other labels show that it belongs to another node.
     let repeated = pushgateway::repeated("raft_commit_index", &cluster.join(", "), |shared| {
         let mut absent = Vec::new();
         for label in NODE.split(", ") {

@@ -1,5 +1,5 @@
-//! What is missing to tell whether clients are served. A rule that lacks its input never proves
-//! health.
+//! Finds the checks that cannot work because a series or a label is missing, and words a sentence
+//! for each. An alert that lacks its input stays silent, which must not pass for health.
 
 pub(crate) mod late;
 
@@ -11,29 +11,31 @@ use tachometer_catalogue::thresholds::DEFAULT_LATENCY;
 use tachometer_query::{Labels, QueryError};
 use tachometer_support::sort;
 
-/// The series that the mapping of another system records for each metric that a node lacks. The
-/// label `series` names the metric, and `check` says what needs it. The value is 1 if an outage
-/// could go unnoticed, or else 0.
+/// The series that is recorded for each metric that a node of another system, such as etcd, lacks.
+/// The rules that translate that system's metrics record it. The label `series` names the metric,
+/// and `check` says what needs it. The value is 1 if an outage could go unnoticed, or else 0.
 pub const MISSING_SERIES: &str = "raft:missing_series:info";
 
-/// The running replicas of a Raft probe or bundle. A validator has other series, and the mapping of
-/// etcd lists what its members lack.
+/// Selects the running Raft replicas whose series are checked for gaps. BFT validators are excluded
+/// because they export other series, and etcd members because their gaps are reported by the rules
+/// that translate etcd's metrics.
 const REPLICAS: &str = "raft_commit_index{remainder=\"\"} unless raft_running == 0 unless hotstuff_own_state \
                         unless etcd_server_proposals_committed_total";
 
-/// Selects the nodes that report their requests, even if a filter or a sum has removed one of these
-/// series.
+/// The right side of an `and` or `unless` that matches the nodes which report their clients'
+/// requests. It accepts either of two series, because a filter or a sum may have removed one.
 const REPORTS: &str = "ignoring (operation, result) \
                        (raft_requests_overdue{operation=\"write\"} or raft_requests_total{operation=\"write\", result=\"error\"})";
 
-/// The nodes that have run for a while, and whose probes have seen neither a tick nor a message.
+/// Selects the nodes whose application does not call its probe: they have run for a while, but the
+/// probe has seen neither a tick nor a message.
 const UNDRIVEN: &str = "raft_loop_silence_seconds{remainder=\"\"} unless raft_loop_silence_seconds >= 0 \
                         and raft_running == 1 and raft_running offset 10s == 1 \
                         unless raft_serving == 1 unless hotstuff_own_state \
                         unless ignoring (peer) raft_append_entries_sent_total > 0 \
                         unless ignoring (peer) raft_append_entries_received_total > 0";
 
-/// The metrics that the pages need from each replica, and what each shows.
+/// The metrics that the paging alerts need from each replica, each with what it shows.
 const REPLICA_INPUTS: [(&str, &str); 4] = [
     ("raft_quorum_absent_seconds", "a lost quorum"),
     ("raft_serving_seconds_total", "the time without a leader"),
@@ -41,7 +43,8 @@ const REPLICA_INPUTS: [(&str, &str); 4] = [
     ("raft_write_duration_seconds", "the latency of proposals"),
 ];
 
-/// The metrics that the pages need from a replica that reports its requests, and what each shows.
+/// The metrics that the paging alerts need from a replica that reports its clients' requests, each
+/// with what it shows.
 const REQUEST_INPUTS: [(&str, &str); 3] = [
     ("raft_requests_total", "the failure of requests"),
     ("raft_request_duration_seconds", "the latency of requests"),
@@ -82,8 +85,8 @@ const ADD_CANARY: &str = "no node can tell whether its clients get through. To m
 /// reported.
 const STEADY_REQUESTS: u32 = 100;
 
-/// Returns what cannot be checked, each with the call, the series or the setting that would show
-/// it. `late` is the [sentence](late::sentence) about late samples.
+/// Returns a sentence for each check that lacks its data, which names the call, series or setting
+/// that would supply it. `late` is the [sentence](late::sentence) about late samples, if any.
 pub(crate) fn all(
     roster: &Roster,
     latency: f64,
@@ -101,7 +104,8 @@ pub(crate) fn all(
     Ok(sentences)
 }
 
-/// Returns the sentence for a `gap` that `count` services of one kind have, unless there are none.
+/// Returns a sentence such as "In 2 HTTP services, ...", which ends with the text `gap`. Returns
+/// `None` if `count` is 0.
 fn in_services(count: usize, service: &str, gap: &str) -> Option<String> {
     match count {
         0 => None,
@@ -122,8 +126,8 @@ pub(crate) fn missing(least: u8, run: Run<'_>) -> Result<Vec<String>, QueryError
     Ok(sentences)
 }
 
-/// Returns what cannot be checked, each with the call, the series or the setting that would show
-/// it.
+/// Returns a sentence for each check of the consensus groups that lacks its data, which names the
+/// call, series or setting that would supply it.
 fn of_groups(roster: &Roster, latency: f64, run: Run<'_>) -> Result<Vec<String>, QueryError> {
     let mut sentences = missing_inputs(REPLICAS, &REPLICA_INPUTS, roster, run)?;
     sentences.extend(missing_requests(roster, latency, run)?);
@@ -131,8 +135,9 @@ fn of_groups(roster: &Roster, latency: f64, run: Run<'_>) -> Result<Vec<String>,
         return Ok(sentences);
     }
     let nodes = format!("without (operation, result, {})", roster.roles.nodes());
-    // Do not count the members of promoted groups, since some have no series. Their nodes' counts
-    // are checked instead.
+    // Leave out the groups that were promoted from shared series to their own. Not all of their
+    // members have promoted them, so they would seem to lack voters. `of_remainders` checks the
+    // nodes' counts of groups instead.
     let mut members = "raft_member".to_owned();
     if roster.has_remainder() {
         members += &format!(" unless {PROMOTED_REPLICAS}");
@@ -218,8 +223,8 @@ fn of_remainders(roster: &Roster, run: Run<'_>) -> Result<Vec<String>, QueryErro
     Ok(sentences)
 }
 
-/// Returns a sentence for each input of the clients' page that a node lacks, although it reports
-/// its requests.
+/// Returns a sentence for each series, label or bucket that the alert `RaftClientsUnserved` needs,
+/// and that is missing on a node which reports its requests.
 pub(crate) fn missing_requests(
     roster: &Roster,
     latency: f64,
@@ -317,7 +322,8 @@ fn in_groups(count: usize, gap: &str) -> Option<String> {
     in_services(count, "group", gap)
 }
 
-/// A service has a gap if it `has` some series, and `lacks` others if any are given.
+/// A check that cannot work for a service. It applies to a service that exports the series in `has`
+/// but not those in `lacks`. If `lacks` is `None`, `has` alone shows the gap.
 struct Gap {
     has: &'static str,
     lacks: Option<&'static str>,
@@ -327,8 +333,8 @@ struct Gap {
 
 const GAPS: [Gap; 11] = [
     Gap {
-        // Recognize the HTTP layer. Other programs may have one of its two common metric names, but
-        // seldom both with these labels.
+        // Recognize a service that uses tachometer's `HttpLayer`. Other programs may export
+        // `http_requests_total` or `http_requests_in_flight`, but seldom both with these labels.
         has: r#"http_route_outcomes_total or http_route_requests_overdue
             or http_requests_total{route!="", status!=""} and ignoring (method, route, status) http_requests_in_flight"#,
         lacks: Some(r#"http_route_outcomes_total{method!="", route!="", result!=""}"#),
@@ -423,15 +429,16 @@ const GAPS: [Gap; 11] = [
     },
 ];
 
-/// Whether any series shows a service that could have a gap. If not, this one query spares a server
-/// all others.
+/// Whether the source has series of any service that `GAPS` or `COUNTERS` is about. If it has none,
+/// all other queries about services can be skipped.
 fn has_services(run: Run<'_>) -> Result<bool, QueryError> {
     let signs = GAPS.iter().map(|gap| gap.has).chain(COUNTERS.map(|(counter, _)| counter));
     let signs = Vec::from_iter(signs.map(|sign| format!("group({sign})")));
     Ok(!run(&signs.join(" or "))?.is_empty())
 }
 
-/// Returns what cannot be checked, each with the call or the series that would show it.
+/// Returns a sentence for each of the `GAPS` that some service has, which names the call or the
+/// series that would close it.
 fn of_services(run: Run<'_>) -> Result<Vec<String>, QueryError> {
     let mut sentences = Vec::new();
     for Gap { has, lacks, service, text } in GAPS {
