@@ -8,7 +8,8 @@ use tachometer_engine::Stamp;
 /// The nanoseconds of a millisecond.
 pub(crate) const MS: u64 = 1_000_000;
 
-/// Work that blocks a node for this long is slow on any storage.
+/// An operation that blocks a node for this long counts as a stall, because that is slow on any
+/// storage.
 pub(crate) const STALL_NS: u64 = 50 * MS;
 
 /// A leader does not serve while a commit, an operation or its loop has been outstanding for

@@ -1,4 +1,5 @@
-//! One group: its scope, and what its probe shares with its row.
+//! One of a node's many Raft groups: its registry scope, and the state that its probe shares with
+//! its row in the node's table of groups.
 
 use crate::recording::symptoms::Symptoms;
 use crate::series::Series;
@@ -28,8 +29,8 @@ pub(super) struct Group {
     pub name: Arc<str>,
     pub timeline: Arc<Timeline>,
     pub symptoms: Arc<Symptoms>,
-    /// Whether the replica reports no changes by itself, so that its collectors must run in every
-    /// scan.
+    /// Whether the replica does not report its own changes, as with openraft. Its collectors must
+    /// then run in every scan of the table of groups.
     pub is_polled: bool,
     collectors: Mutex<Vec<Collector>>,
 }
@@ -65,8 +66,9 @@ impl Group {
         }
     }
 
-    /// Lets the collectors amend a snapshot, unless they are running. Amending has no timeout, so
-    /// it must not wait for a collector that may be blocked in the application's code.
+    /// Lets the group's collectors correct a metrics snapshot that has just been taken, unless they
+    /// are running. This step has no timeout, so it must not wait for a collector that may be
+    /// blocked in the application's code.
     pub fn amend(&self, amendments: &mut Amendments) {
         let Some(collectors) = self.collectors.try_lock() else { return };
         for collector in collectors.iter() {

@@ -1,4 +1,4 @@
-//! How a probe joins a table, and how it leaves.
+//! How a group's probe gets a row in its node's table of groups, and how it gives that row up.
 
 use super::group::Group;
 use super::table::Table;
@@ -24,7 +24,7 @@ impl GroupScope {
         GroupScope { table: AssertUnwindSafe(table), name: name.into(), error }
     }
 
-    /// Returns the shared series and their scope.
+    /// Returns the registry scope of the series that the node's groups share, and those series.
     pub fn remainder(&self) -> (WeakRegistry, Arc<Series>) {
         let remainder = &self.table.remainder;
         (remainder.scope.clone(), remainder.series.clone())
@@ -50,7 +50,7 @@ impl Carried for GroupScope {
     }
 }
 
-/// A probe's handle of its row.
+/// A probe's handle of its group's row in the node's table of groups.
 pub(crate) struct RowHandle {
     table: AssertUnwindSafe<Arc<Table>>,
     group: Arc<Group>,
@@ -78,8 +78,9 @@ impl RowHandle {
 }
 
 impl Drop for RowHandle {
-    /// Marks the row as abandoned, and leaves its removal to the next scan. The row cannot be
-    /// removed here, because this may run inside a scan that held the last reference to the probe.
+    /// Marks the group's row as abandoned, and leaves its removal to the next scan of the table. It
+    /// cannot be removed here, because this may run inside a scan that held the last reference to
+    /// the probe.
     fn drop(&mut self) {
         self.timeline().summarize(|summary| {
             summary.is_abandoned = true;

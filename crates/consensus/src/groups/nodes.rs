@@ -1,5 +1,5 @@
-//! Gives each node a number, so that a scan compares no names, and reuses the numbers of nodes that
-//! have left.
+//! Gives each node a number, so that scanning the table of groups compares no names. The numbers of
+//! nodes that have left are reused.
 
 use std::collections::HashMap;
 use std::sync::Arc;

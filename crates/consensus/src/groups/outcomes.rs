@@ -1,27 +1,28 @@
 //! How much of a group's recent work has failed or was late.
 //!
-//! Among thousands of groups, some always have a few bad requests. Such groups must not hide the
-//! worst one, or take turns as examples. So groups are ranked by their share of bad operations,
-//! from counts that decay over time.
+//! Among thousands of groups, some always have a few bad requests. Only a few groups get series of
+//! their own, and those must be the worst ones, not whichever had a bad request last. So groups are
+//! ranked by their share of bad operations, from counts that decay over time.
 
 use super::trouble::{Condition, Subject};
 use crate::recording::symptoms::{CLIENTS, Symptoms};
 use crate::series::{KINDS, Kind};
 
-/// The seconds in which a count decays to half. A trouble ends once nothing has failed or been late
-/// for this long.
+/// The seconds in which a count of operations decays to half. A group stops counting as troubled
+/// once nothing has failed or been late for this long.
 const HALF_LIFE: f32 = 15.0;
-/// The least count of bad operations that is a trouble. One bad operation among good ones is below
-/// it, and two within a half-life reach it.
+/// A group counts as troubled only if its decaying count of bad operations reaches this. One bad
+/// operation among good ones stays below it, and two within a half-life reach it.
 const LEAST_COUNT: f32 = 1.5;
-/// The least share of bad operations that is a trouble. It is half of the least share that any rule
-/// reports.
+/// A group counts as troubled only if at least this share of its operations is bad. It is half of
+/// the lowest share for which any alert fires.
 const LEAST_SHARE: f32 = 0.005;
 /// This many good operations are added to the divisor of each share, so that a group with very few
 /// operations does not rank as the worst.
 const ASSUMED_GOOD: f32 = 10.0;
 
-/// The kinds of operation whose total a row does not know. It only learns of the late ones.
+/// The kinds of operation that are not counted for each group. Only the late ones are reported, so
+/// their share is unknown.
 const UNCOUNTED: [Kind; 3] = [Kind::Append, Kind::Apply, Kind::RoundTrip];
 
 /// The time between two scans.
@@ -51,7 +52,7 @@ impl Bad {
     }
 
     /// Returns the share of these bad operations among `all`, or zero if they are too few or too
-    /// old to be a trouble.
+    /// old for the group to count as troubled.
     fn share_in(self, all: f32) -> f32 {
         let share = self.count / (all.max(self.count) + ASSUMED_GOOD);
         // In a group with hardly any work, a single bad operation is enough if it is most of the
@@ -113,7 +114,8 @@ impl RecentOutcomes {
         hanging / (all.max(hanging) + ASSUMED_GOOD)
     }
 
-    /// Returns a share for each trouble, which is zero if the group does not have it.
+    /// Returns each way in which a group's operations can fail or be late, with the share of bad
+    /// operations. The share is zero if the group does not have that trouble.
     pub fn troubles(&self, own: Subject) -> [(Condition, Subject, f32); 7] {
         let share =
             |bad: &[Bad; KINDS], kind: Kind| bad[kind as usize].share_in(self.all[kind as usize]);

@@ -1,5 +1,6 @@
-//! Gives the examples and the pinned groups series of their own, and ends those when they are no
-//! longer needed.
+//! *Promotes* a few of a node's many groups: gives them series of their own, and ends those when
+//! they are no longer needed. A group is promoted if it is pinned, or if it was chosen as an
+//! example of a trouble.
 
 use super::group::{Group, scope_of};
 use super::remainder::Remainder;
@@ -19,15 +20,16 @@ use tachometer_engine::{Error, Gauge, Registry, WeakRegistry};
 const MAX_PROMOTED: usize = 48;
 /// A group keeps its series for this long after it was last needed, so that its alerts can resolve.
 const HOLD: Duration = Duration::from_secs(60);
-/// A group that has been an example for this long may have fired an alert. It then keeps its series
-/// for as long as it has the trouble, even if others replace it as examples.
+/// A group that has been promoted as an example of a trouble for this long may have fired an alert.
+/// It then keeps its own series while the trouble lasts, even if other groups become the examples.
 const ESTABLISHED: Duration = Duration::from_secs(4);
 
 pub(super) struct Promotions {
     /// The registry in which each group gets its scope.
     registry: WeakRegistry,
     promoted: BTreeMap<Arc<str>, Promoted>,
-    /// The series of former promotions, while a thread may still record in them.
+    /// The series of groups that are no longer promoted. They stay registered for as long as a
+    /// thread may still record into them.
     ending: BTreeMap<Arc<str>, Arc<Series>>,
     has_logged: bool,
 }
@@ -39,7 +41,7 @@ struct Promoted {
     _listing: Gauge,
 }
 
-/// A group's time as an example.
+/// Why and since when a group has series of its own as an example of a trouble.
 #[derive(Clone, Copy)]
 struct Example {
     /// The most urgent trouble of which the group is an example. `since` is when it became one.
@@ -52,7 +54,8 @@ struct Example {
 /// Why a group is to be promoted.
 struct Wanted {
     group: Arc<Group>,
-    /// `None` if it is only pinned.
+    /// The trouble of which the group is an example, or `None` if it is wanted only because it is
+    /// pinned.
     trouble: Option<Condition>,
 }
 
@@ -67,7 +70,8 @@ impl Promoted {
 }
 
 impl Example {
-    /// Returns whether a group that is no longer an example keeps its series.
+    /// Returns whether a group keeps its own series, although it is no longer chosen as an example
+    /// of its trouble.
     fn stays(&mut self, conditions: Conditions, now: Instant) -> bool {
         if conditions.has(self.trouble) && (self.chosen_at - self.since).duration() >= ESTABLISHED {
             self.needed_at = now;
@@ -141,7 +145,8 @@ impl Promotions {
         }
     }
 
-    /// Returns the groups whose promotion ends. At most `spare` former examples keep their series.
+    /// Returns the groups that go back to the shared series. At most `spare` of those that are no
+    /// longer `wanted` keep their own series for now.
     fn unneeded(
         &mut self,
         shards: &Shards,
@@ -173,8 +178,8 @@ impl Promotions {
     fn promote(&mut self, remainder: &Remainder, group: &Arc<Group>) -> Result<(), Error> {
         let Some(registry) = self.registry.upgrade() else { return Ok(()) };
         let series = Series::register(&scope_of(&registry, &group.name)?)?;
-        // Collect before the handover, so that what the group has done so far goes to the
-        // remainder.
+        // Collect before switching to the group's own series, so that what it has done so far is
+        // counted in the shared ones.
         group.collect();
         group.timeline.hand_over(&series);
         group.collect();

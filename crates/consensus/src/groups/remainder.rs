@@ -13,8 +13,9 @@ use tachometer_engine::adapter::giving_way;
 use tachometer_engine::{Error, Gauge, Kind, Registry, WeakRegistry};
 use tachometer_support::sync::Mutex;
 
-/// The gauges that the remainder exports. The others describe a single group, and the rules would
-/// draw wrong conclusions from any way of combining them.
+/// The only gauges that are exported among the series that a node's groups share. The others
+/// describe a single group, and the rules would draw wrong conclusions from any way of combining
+/// them.
 const NODE_GAUGES: [&str; 6] = [
     "raft_node_info",
     "raft_node_state",
@@ -24,8 +25,8 @@ const NODE_GAUGES: [&str; 6] = [
     "raft_follower_partitions",
 ];
 
-/// The only counter that the remainder hides, because the rules would read its sum as the time
-/// served by a single group.
+/// The only counter that is left out of the series that a node's groups share. The rules would read
+/// its sum as the time served by a single group.
 const SERVING_TIME: &str = "raft_serving_seconds_total";
 
 pub(super) struct Remainder {
@@ -85,7 +86,8 @@ impl Remainder {
     pub fn published_nodes(&self) -> Vec<NodeNumber> {
         let mut published = Vec::new();
         for (number, gauges) in (0..).zip(self.nodes.lock().iter()) {
-            // Testing two is enough: a node's other gauges exist only together with one of these.
+            // A node's other gauges exist only together with one of these two, so they need no
+            // test.
             if gauges.of_member.is_some() || gauges.expected.is_some() {
                 published.push(number);
             }
@@ -130,8 +132,9 @@ impl Remainder {
     fn publish_node(&self, gauges: &mut NodeGauges, counts: &NodeCounts, name: [&str; 1]) {
         let Series { raft, condition, .. } = &*self.of_node;
         let metrics = &self.metrics;
-        // The role is a placeholder. A fleet needs one to learn that other voters would report the
-        // loss of this node.
+        // Export each member as a follower, since a node has no single role across its groups. A
+        // fleet, which scrapes the nodes, only needs some role to learn that other voters would
+        // report the loss of this node.
         let values = [NodeState::Follower.value(), counts.served.into()];
         set(&mut gauges.of_member, counts.own + counts.listed > 0, values, || {
             [&raft.node_state, &metrics.served].map(|family| family.member(name))

@@ -1,4 +1,4 @@
-//! What a row keeps of its probe's [`Summary`].
+//! The part of a probe's [`Summary`] that is copied into its row in the node's table of groups.
 
 use super::nodes::{NodeNumber, Nodes};
 use super::trouble::{Condition, Conditions};
@@ -8,20 +8,24 @@ use crate::time::Instant;
 use std::time::Duration;
 use tachometer_catalogue::raft::NodeState;
 
-/// A wait of this length is a trouble. It is below the 2 or 3 s at which the rules begin, and above
-/// the 1 s at which the silence of an idle link stops growing.
+/// A group counts as troubled once an operation or a commit has waited this long. The value is
+/// below the 2 or 3 s at which the alerts begin, and above the 1 s at which the silence of an idle
+/// link stops growing.
 pub(super) const LONG_WAIT: Duration = Duration::from_millis(1_500);
-/// An operation on a snapshot that takes this long is a trouble. The rules begin at 30 s.
+/// A group counts as troubled once building or installing a Raft snapshot has taken this long. The
+/// alerts begin at 30 s.
 const LONG_SNAPSHOT: Duration = Duration::from_secs(25);
 
 /// The state of a replica, as its collectors have last found it.
 #[derive(Default)]
 pub(super) struct ReplicaState {
     pub conditions: Conditions,
-    /// Whether the collectors can find nothing new unless the probe's progress changes.
+    /// Whether the replica's collectors can be skipped until its probe reports more work, because
+    /// they would find nothing new.
     pub is_settled: bool,
-    /// Whether the row can be removed. The row of a dropped probe stays if it has a failure to
-    /// show, or if the replica is still a member and so is missing.
+    /// Whether the replica can be removed from the table of groups. Even after its probe is
+    /// dropped, it stays if it has a failure to show, or if it is still a member and so counts as
+    /// missing.
     pub is_gone: bool,
     pub node: Option<NodeNumber>,
     pub last_leader: Option<NodeNumber>,
@@ -47,8 +51,8 @@ impl ReplicaState {
         let has_work = service.has_work || !ages.snapshot.is_zero();
         let mut conditions = Conditions::default();
         conditions.set(Failed, has_failed);
-        // Take the collectors' word only if work waits. Otherwise they may not run again, and each
-        // scan reads the watchdog itself.
+        // Keep the collectors' verdict of a stalled loop only if work waits. Otherwise they may not
+        // run again to withdraw it, so each scan reads the loop's watchdog instead.
         conditions.set(LoopStalled, has_work && service.is_loop_stalled);
         conditions.set(LogStalled, ages.log_write > LONG_WAIT);
         conditions.set(ApplyStalled, ages.apply > LONG_WAIT || ages.snapshot > LONG_SNAPSHOT);
@@ -63,8 +67,9 @@ impl ReplicaState {
         conditions.set(Idle, summary.is_idle);
         conditions.set(Stopped, !summary.is_running);
         // A replica that is no member but keeps campaigning needs a leader too. That happens to an
-        // outgoing voter that misses the end of a joint change. Its leader counts it as served, and
-        // unless this node counts it as expected, the surplus would hide a lost group.
+        // outgoing voter that misses the end of a joint change. The rules compare the groups that
+        // leaders serve for a node with those that the node expects. Its leader counts this group,
+        // so the node must too, or the surplus would hide a lost group.
         let stranded_since =
             summary.campaigning_since.filter(|_| summary.is_running && !summary.is_member);
         // A member that has failed still needs service, unlike one that was stopped.

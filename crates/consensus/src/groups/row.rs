@@ -1,5 +1,6 @@
-//! The row of one group: what a scan remembers of its probe, and how it finds the group's
-//! conditions.
+//! One group's row in its node's table of groups. The table is *scanned* before each metrics
+//! snapshot. The row holds what the last scan saw of the group's probe, and derives the group's
+//! conditions from that.
 //!
 //! With many groups, a scan's cost is its cache misses. So a row points directly to the few words
 //! that can change without any work: the watchdog of the loop, and the links. All else comes from
@@ -26,16 +27,17 @@ use tachometer_catalogue::thresholds::Latencies;
 use tachometer_engine::adapter::prefetch;
 use tachometer_support::sync::Mutex;
 
-/// A replica counts as unserved once it has lacked service for this long. With series of its own,
-/// it would page by then.
+/// A replica counts as unserved once it has had no serving leader for this long. If it had series
+/// of its own, it would page by then.
 const UNSERVED_AFTER: Duration = Duration::from_millis(3_500);
 /// A group flaps after this many changes of its leader, each within `FLAPPING_GAP` of the next.
 const FLAPPING_CHANGES: u32 = 3;
 const FLAPPING_GAP: Duration = Duration::from_secs(100);
-/// A promoted group stays an example until another is this many times as bad.
+/// A group that has series of its own as an example of a trouble keeps that place until another
+/// group's trouble is this many times as severe.
 const HYSTERESIS: f32 = 1.5;
 
-/// What all rows of a scan share.
+/// The time, the limits and the totals that all rows share during one scan of the table of groups.
 pub(super) struct Scan<'a> {
     now: Instant,
     interval: ScanInterval,
@@ -73,10 +75,11 @@ pub(super) struct Row {
     progress: Option<u64>,
     state: ReplicaState,
     peers: Vec<PeerRow>,
-    /// The other members. A follower of openraft has a link only to its leader.
+    /// The members that are not in `peers`, because the replica has no link to them. A follower of
+    /// openraft has a link only to its leader.
     unlinked: Vec<NodeNumber>,
-    /// The removed replicas that may still expect service. This is empty unless the replica leads,
-    /// or counts them in place of a leader that they do not know.
+    /// The nodes that were removed from the group, but may still expect it to serve them. This is
+    /// empty unless the replica leads, or stands in for a leader that those nodes do not know.
     former_members: Vec<FormerMemberRow>,
     outcomes: Option<Box<RecentOutcomes>>,
     /// The number of recent changes of the leader, and the time of the last.
@@ -97,8 +100,8 @@ struct PeerRow {
 }
 
 /// A node whose replica was removed from the group, and may not know it. That node still expects
-/// the group to be served, and finds no quorum. So the leader counts it like a member that does not
-/// respond.
+/// the group to be served, and finds no quorum. To keep that from paging, the leader goes on
+/// counting it, like a member that does not respond.
 struct FormerMemberRow {
     node: NodeNumber,
     /// How often it has asked for a vote.
@@ -220,8 +223,8 @@ impl Row {
         Some(progress)
     }
 
-    /// If the loop has been silent for long without being declared idle, returns whether it was
-    /// expected to tick.
+    /// If the loop has not run for over `STALL_LIMIT`, and is not declared idle, returns whether it
+    /// was expected to tick meanwhile.
     #[inline]
     fn loop_silence(&self, scan: &Scan<'_>) -> Option<Expectation> {
         let watchdog = &self.timeline.watchdog;
@@ -278,8 +281,9 @@ impl Row {
         let nodes = &mut *scan.nodes.lock();
         let before =
             std::mem::replace(&mut self.state, ReplicaState::new(&summary, nodes, scan.now));
-        // Keep running the collectors if the replica is polled, or if sampled timing skips
-        // operations. Only the collectors see the former's changes, and record the latter.
+        // Run the collectors again in the next scan in two cases. A polled replica does not report
+        // its changes, so only they see those. And only they record the operations that sampled
+        // timing has skipped.
         self.state.is_settled &= !self.group.is_polled && !self.timeline.sampling.is_skipping();
         if summary.refuses_proposals && self.state.conditions.has(Condition::Leading) {
             let since =
@@ -348,7 +352,8 @@ impl Row {
         if (now - last_at).duration() <= FLAPPING_GAP { count } else { 0 }
     }
 
-    /// Returns the row's conditions, and offers it as an example of its troubles.
+    /// Returns the group's conditions. For each trouble among them, it also nominates the group as
+    /// an example, which may get it series of its own.
     #[inline]
     fn classify(
         &self,
@@ -376,9 +381,9 @@ impl Row {
         let mut all = found;
         let mut report = |trouble, subject, severity: f32| {
             all.set(trouble, true);
-            // A replica without a quorum is an example only of that trouble. Its series would page
-            // unless its leader has promoted the group too, so it must be chosen by the rank that
-            // all nodes share.
+            // Nominate a replica without a quorum for that trouble alone. Series of its own would
+            // page, unless its leader has given the group series too. Both nodes choose the same
+            // groups only if they use the rank of this trouble.
             if trouble == NoQuorum || !lacks_quorum {
                 let severity = if is_promoted { severity * HYSTERESIS } else { severity };
                 // Rank by the float's bits, which for numbers that are not negative have the same
@@ -420,8 +425,9 @@ impl Row {
             }
         }
         for former in &self.former_members {
-            // Promote the group on its leader once a former member asks for votes. Only the
-            // leader's series show that the group is served, and so keep that member from paging.
+            // Once a removed member asks for votes, nominate the group for series of its own on the
+            // leader. Only those series show that the group is served, and so keep the removed
+            // member from paging.
             if former.requests > 0 && found.has(Leading) {
                 report(FollowerSilent, Subject::FormerMember(former.node), 0.0);
             }
@@ -469,12 +475,13 @@ impl Row {
         for former in &self.former_members {
             let counts = totals.node(former.node);
             counts.listed += 1;
-            // A follower that stands in always counts the group as served. It has a leader, and
-            // that leader's own node reports whether it serves.
+            // A follower gets here only if it counts the former member in its leader's place. It
+            // always counts the group as served, because the leader's own node reports it if the
+            // leader does not serve.
             counts.served += if is_leader { served } else { 1 };
-            // Count a former member as awaited only from its second request, because only then does
-            // it lack a quorum. Many are unregistered after their first, and counting them would
-            // cancel out a group that is really lost.
+            // Count a former member in `raft_groups_awaiting` only from its second request for
+            // votes, because only then does it lack a quorum. Many are unregistered after their
+            // first, and counting them would cancel out a group that is really lost.
             counts.awaiting += u32::from(former.requests > 1);
         }
         for node in &self.unlinked {
@@ -482,7 +489,7 @@ impl Row {
         }
     }
 
-    /// Marks each node number that the row uses, so that a sweep of the `nodes` keeps it.
+    /// Marks each node number that the row refers to as in use, so that `nodes` does not free it.
     pub fn keep_nodes(&self, nodes: &mut Nodes) {
         let state = &self.state;
         for node in [state.node, state.last_leader, state.former_leader].into_iter().flatten() {

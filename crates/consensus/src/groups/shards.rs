@@ -14,8 +14,9 @@ use tachometer_catalogue::thresholds::Latencies;
 use tachometer_engine::Registry;
 use tachometer_support::sync::{Mutex, MutexGuard};
 
-/// The number of shards. Each has its own lock and its own collector. So a registration waits for
-/// only a part of a scan, and a long scan is not taken for a blocked callback.
+/// The number of parts into which the table of groups is split. Each has its own lock and its own
+/// collector. So registering a group waits for the scan of only one part, and no collector runs so
+/// long that it is taken for a blocked one.
 pub(super) const SHARDS: usize = 16;
 
 /// The number of successive rows that go to one shard. Their probes are neighbours in memory, which
@@ -49,8 +50,8 @@ struct Index {
     insertions: usize,
 }
 
-/// Hashes a group's name for the ranking of examples. Do not change the function: nodes of
-/// different releases must choose the same examples.
+/// Hashes a group's name. The hash breaks ties in choosing the troubled groups that get series of
+/// their own. Do not change the function: nodes of different releases must choose the same groups.
 fn hash(name: &str) -> u64 {
     const GOLDEN_RATIO: u64 = 0x9e37_79b9_7f4a_7c15;
     let mut hash = 0_u64;
@@ -136,7 +137,8 @@ impl Shards {
         self.with_row(&group.name, |row| Arc::ptr_eq(&row.group, group).then_some(row.conditions))?
     }
 
-    /// Sets whether the row of `group` is promoted, and corrects the `totals` that have counted it.
+    /// Records whether `group` has series of its own, and corrects the `totals`, which have counted
+    /// it under its former conditions.
     pub fn set_promoted(&self, group: &Arc<Group>, is_promoted: bool, totals: &mut ScanTotals) {
         self.with_row(&group.name, |row| {
             if Arc::ptr_eq(&row.group, group) {

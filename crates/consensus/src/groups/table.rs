@@ -50,8 +50,9 @@ impl Table {
         Ok(table)
     }
 
-    /// Updates the promotions and the gauges, after the shards have been scanned. Returns `true` if
-    /// a group is promoted, and so may amend the snapshot.
+    /// Decides which groups get series of their own, and sets the gauges, once all shards are
+    /// scanned. Returns `true` if any group has such series, which may need correcting after the
+    /// snapshot.
     fn conclude(&self) -> bool {
         let mut promotions = self.promotions.lock();
         let mut totals = self.shards.totals();

@@ -1,4 +1,5 @@
-//! The result of a scan: the counts of the rows, and the best examples of each class of trouble.
+//! The result of scanning a node's groups: how many are in each condition, and which are the best
+//! candidates for series of their own, as examples of each class of trouble.
 
 use super::group::Group;
 use super::nodes::NodeNumber;
@@ -9,7 +10,8 @@ use std::sync::Arc;
 /// The numbers of groups that concern one node.
 #[derive(Clone, Copy, Default)]
 pub(super) struct NodeCounts {
-    /// The groups in which that node is the local one, and those in which it is another member.
+    /// `own` counts the groups in which this node ID is the local replica's. `listed` counts those
+    /// in which it is another member's.
     pub own: u32,
     pub listed: u32,
     /// The groups that it leads and follows, if it is the local node.
@@ -21,8 +23,8 @@ pub(super) struct NodeCounts {
     pub awaiting: u32,
 }
 
-/// The rank of a candidate example. Lower is better: a higher severity wins, and then the lower
-/// hash of the group's name.
+/// Orders the troubled groups that compete for series of their own. Lower is better: a higher
+/// severity wins, and then the lower hash of the group's name.
 pub(super) type Rank = (Reverse<u32>, u64);
 
 type Examples = Vec<(Rank, Arc<Group>)>;
@@ -125,8 +127,9 @@ impl ScanTotals {
         }
     }
 
-    /// Returns all examples, the most urgent first. Every class gets its first example before any
-    /// gets its second. The spare examples, which a class gets only if there is room, come last.
+    /// Returns the groups that should get series of their own, the most urgent first. Every class
+    /// of trouble gets its first example before any gets its second. The spare examples, which a
+    /// class gets only if there is room, come last.
     pub fn examples(&mut self) -> Vec<(Class, Arc<Group>)> {
         self.classes.sort_by_key(|(class, _)| *class);
         let mut all = Vec::new();

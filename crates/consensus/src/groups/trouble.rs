@@ -1,5 +1,5 @@
-//! The conditions by which rows are counted, and the classes of trouble that each get their own
-//! examples.
+//! The conditions by which a node's groups are counted, and the classes of trouble. A few groups of
+//! each class get series of their own, as its *examples*.
 
 use super::nodes::NodeNumber;
 use tachometer_catalogue::raft::rows::{EXAMPLES, STATES, TROUBLES};
@@ -94,9 +94,9 @@ impl Conditions {
     }
 }
 
-/// A kind of trouble together with its subject. The troubles of one class probably have one cause.
-/// Each class has its own examples, so that a fault of thousands of groups does not hide another
-/// fault of a single one.
+/// A kind of trouble together with whom it is about. The troubles of one class probably have one
+/// cause. A few groups of each class get series of their own, so that a fault of thousands of
+/// groups does not hide another fault of a single one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Class {
     pub trouble: Condition,
@@ -115,29 +115,32 @@ pub(super) enum Subject {
     Leader,
     Clients,
     Replica,
-    /// A follower of this leader. If the follower has never answered it, the second field is the
-    /// former leader.
+    /// The follower with the first number. The second is the group's former leader, and is set only
+    /// if that follower has never answered the present one.
     Follower(NodeNumber, Option<NodeNumber>),
     /// A node that asks for votes, although it is no longer a member.
     FormerMember(NodeNumber),
-    /// The replica, whose last leader was on this node.
+    /// The replica itself, whose last leader was on the node with this number.
     LedBy(NodeNumber),
 }
 
-/// Spare examples are added only until there are this many examples in all.
+/// Spare examples get series of their own only until this many groups are examples, in all classes
+/// of trouble together.
 pub(super) const MAX_WITH_SPARE_EXAMPLES: usize = 32;
 
 impl Subject {
-    /// Returns the number of examples that a class always gets, and the number that it gets if
-    /// there is room.
+    /// Returns how many groups with a trouble about this subject always get series of their own,
+    /// and how many do if there is room.
     pub fn examples(self) -> (usize, usize) {
         match self {
-            // Take as many as there is room for. A leader does not know which former members still
-            // exist, and so which of them their own node has promoted.
+            // Give series to as many groups as there is room for. A leader does not know which
+            // former members still exist, and so for which groups their own node has chosen to
+            // export series.
             Subject::FormerMember(_) => (EXAMPLES, MAX_WITH_SPARE_EXAMPLES),
-            // Take one spare example for each former leader's node. Removed replicas also lack a
-            // quorum, and can fill all usual places. But a node that has died removes no more of
-            // them, so in its class they cannot hide a group that was lost with it.
+            // Give series to one more group for each node that was the last leader, if there is
+            // room. Removed replicas also lack a quorum, and can fill all the usual places. But a
+            // dead node removes no more replicas, so among the groups that it led, they cannot hide
+            // one that was lost with it.
             Subject::LedBy(_) => (0, 1),
             _ => (EXAMPLES, EXAMPLES),
         }

@@ -11,7 +11,8 @@ use std::future::poll_fn;
 use std::ops::RangeBounds;
 use std::pin::pin;
 
-/// After a log has flushed inside `append`, it is assumed to keep doing so for this long.
+/// Once a log has finished its flush inside `append`, the wrapper assumes for this long that it
+/// always does. That saves the callback with which it observes a background flush.
 const RECHECK_NS: u64 = 100 * MS;
 
 /// A log wrapper that records appends, votes and purges. Created by
@@ -25,7 +26,8 @@ const RECHECK_NS: u64 = 100 * MS;
 pub struct ProbedLog<C: RaftTypeConfig, L, K> {
     pub(super) log: L,
     pub(super) hooks: LogHooks<C::NodeId, K>,
-    /// The start of the last append whose flush was awaited, if it completed without any wait.
+    /// When the last append whose flush the wrapper observed began, if that flush was already done
+    /// when the log's `append` returned.
     pub(super) flushed_at_once: Option<Instant>,
 }
 

@@ -33,8 +33,8 @@ pub struct ProbedNetwork<C: RaftTypeConfig, N, K> {
 debug_wrapper! { ProbedNetwork, network }
 
 impl<C: RaftTypeConfig, N, K> ProbedNetwork<C, N, K> {
-    /// Marks the core as waiting in a call of the application's network, until the result is
-    /// dropped.
+    /// Marks openraft's core task as waiting for the application to create a network client, until
+    /// the result is dropped. A hang there then shows as a stall.
     fn start_connecting(&self) -> Option<Connecting> {
         let timeline = self.shared.as_ref()?.replica.timeline.clone();
         timeline.calls.begin();

@@ -44,13 +44,14 @@ struct Shared<Id, K> {
     /// The index after the last entry of the newest request, and the running time when that was
     /// sent.
     newest: [Published; 2],
-    /// The number of the oldest record whose request is not complete. A stale value only makes the
-    /// ring seem fuller.
+    /// The position in `records` of the oldest request that is not fully acknowledged. A stale
+    /// value only makes the ring seem fuller.
     next_record: Published,
     /// 1 once openraft has dropped the responses. A task of the transport may go on reading
     /// requests after that.
     is_closed: Published,
-    /// The number of each timed request, followed by the same words as in `newest`.
+    /// A record of each timed request: its number, the index after its last entry, and the running
+    /// time when it was sent.
     records: Ring<3>,
 }
 
@@ -159,7 +160,8 @@ impl<Id, K> Responses<Id, K> {
                 break;
             }
         }
-        // `finish` has ended the silence. Resume it if later requests have no response yet.
+        // `finish` has recorded that the leader no longer waits for this follower. Restart that
+        // wait if later requests have no response yet.
         if let Some((request, _)) = self.pending(self.counted) {
             self.connection().link.on_request(request.started);
         }

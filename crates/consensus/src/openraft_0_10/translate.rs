@@ -139,13 +139,14 @@ pub(super) fn start_gauge_updates<C: RaftTypeConfig, M: RaftStateMachine<C>, K: 
     update_gauges_from::<C, K>(state, raft.config(), identity, read, has_sent);
     if !core_ticks::<C>() {
         if !state.incarnations.lock().has_wrapped_log() {
-            // Without a wrapped log there is no ticker, so a sleeping core cannot be told from a
-            // stuck one. Stop measuring its silence.
+            // The probe's ticker task is started only for a wrapped log. Without it, a core task
+            // that sleeps cannot be told from a stuck one, so stop measuring how long the core has
+            // not run.
             return state.core_monitor.stop();
         }
         state.core_monitor.allow_sleep();
-        // Start the ticker through a request to the core. Normally the log starts it, but a node
-        // that hears from nobody may never call its log.
+        // Start the probe's ticker task through a request to openraft's core. Normally the log's
+        // wrapper starts it, but a node that hears from nobody may never call its log.
         let state = state.clone();
         let _ = raft
             .external_request(move |_| {

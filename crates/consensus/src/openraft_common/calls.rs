@@ -28,7 +28,7 @@ pub(crate) struct Connection<Id, K> {
 pub(crate) struct Request {
     pub rpc: Rpc,
     pub timeout: Duration,
-    /// The node's running time at the start.
+    /// The start of the request, on the clock that stands still while the node's loop is stalled.
     pub started: RunningTime,
     /// Whether `started` is exact. If not, it is only the latest possible start, and no duration is
     /// recorded.
@@ -54,7 +54,8 @@ impl<Id, K> Connection<Id, K> {
         self.member.as_peer()
     }
 
-    /// Returns the node's running time at `now`.
+    /// Converts `now` to the node's running time, a clock that stands still while its loop is
+    /// stalled.
     #[inline]
     pub fn running(&self, now: Instant) -> RunningTime {
         self.timeline.watchdog.running(now)

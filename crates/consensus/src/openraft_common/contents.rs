@@ -37,7 +37,8 @@ pub(crate) fn knows_sizes<K: 'static>(bytes: impl FnOnce() -> u64) -> bool {
 /// Records the commit latency of the commands in one committed entry. The observations form one
 /// [`Group`], so they appear in the same metrics snapshot, unless the probe has sampled timing.
 pub struct Commit<'a> {
-    /// The group of the observations, or `None` while sampled timing skips most of them.
+    /// Makes the entry's latencies appear in one metrics snapshot. It is `None` while sampled
+    /// timing skips most of them.
     group: Option<Group>,
     sampling: &'a Sampling,
     now: Stamp,

@@ -53,7 +53,8 @@ impl CoreMonitor {
         CoreMonitor { timeline, watch: Mutex::default() }
     }
 
-    /// Watches a node. Without `has_run`, the node's thread must call [`CoreMonitor::record`].
+    /// Starts to watch a node's core task. `has_run` tells whether that task has run since the last
+    /// call. Without it, the node's own thread must report this with [`CoreMonitor::record`].
     pub fn start(&self, has_run: Option<SendUpdater>) {
         let now = now();
         *self.watch.lock() =
@@ -67,8 +68,8 @@ impl CoreMonitor {
         }
     }
 
-    /// Counts a core that may sleep as running now. The ticker calls this when nothing is known to
-    /// hold up the core.
+    /// Counts openraft's core task as running now, if it is a version that sleeps while it has no
+    /// work. The probe's ticker task calls this when nothing is known to hold up the core.
     pub fn on_unblocked(&self) {
         if let Some(watch) = self.watch.lock().as_mut().filter(|watch| watch.may_sleep) {
             let now = now();
@@ -96,7 +97,8 @@ impl CoreMonitor {
         }
     }
 
-    /// Called before each metrics snapshot, on whichever thread takes it.
+    /// Sets `raft_loop_silence_seconds`. Called before each metrics snapshot, on whichever thread
+    /// takes it.
     pub fn publish(&self) {
         self.poll();
         let Some(watch) = &*self.watch.lock() else { return };

@@ -4,7 +4,8 @@
 use crate::primitives::sync::AtomicU64;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// One in the upper half of `DirectWrites::wrapped_commands`.
+/// The amount that adds one waiting command to `DirectWrites::wrapped_commands`, which counts those
+/// in its upper 32 bits.
 const WAITING: u64 = 1 << 32;
 
 /// Counts the direct writes of a node: the commands that it applies beyond a *tally* of those that
@@ -35,9 +36,11 @@ pub(crate) struct DirectWrites {
     /// The end of the last batch in which this node applied its clients' commands, or
     /// `u64::MAX` during such a batch. Relaxed: a response reaches the wrapper through a channel.
     own_batch_end: AtomicU64,
-    /// Whether the application may count direct writes itself. Relaxed: it is set at startup.
+    /// Whether the application may itself count the writes that bypass the wrapper of `Raft`, so
+    /// that the probe must not. Relaxed: it is set at startup.
     is_counted_by_application: AtomicBool,
-    /// Whether a wrapped write was ever cancelled. Relaxed: it only decides a warning.
+    /// Whether a write through the wrapper of `Raft` was ever cancelled. Relaxed: it only decides
+    /// whether a warning is logged.
     has_cancelled: AtomicBool,
 }
 
@@ -50,7 +53,8 @@ impl DirectWrites {
         self.has_cancelled.store(true, Ordering::Relaxed);
     }
 
-    /// Returns `true` if a direct command may be taken for a cancelled one.
+    /// Returns `true` if a write through the wrapper of `Raft` was ever cancelled. A command that
+    /// bypassed the wrapper may then be mistaken for the cancelled one.
     #[inline]
     pub fn is_ambiguous(&self) -> bool {
         self.has_cancelled.load(Ordering::Relaxed)
@@ -63,9 +67,9 @@ impl DirectWrites {
         self.own_batch_end.store(u64::MAX, Ordering::Relaxed);
     }
 
-    /// Called when a batch is applied, with its `commands` that this node has appended for clients.
-    /// Returns how many of them are direct, and passes that to `count` unless the application
-    /// counts them.
+    /// Called when a batch is applied, with the number of its `commands` that this node appended
+    /// for clients. Returns how many of them bypassed the wrapper of `Raft`, and passes that number
+    /// to `count` unless the application counts them.
     #[inline]
     pub fn on_applied(&self, last_index: u64, commands: u64, count: impl FnOnce(u64)) -> u64 {
         if commands == 0 {
@@ -75,8 +79,9 @@ impl DirectWrites {
         self.take(commands, count)
     }
 
-    /// Takes `commands` from the tally. Any that the tally lacks are direct: returns their number,
-    /// and passes it to `count` unless the application counts them.
+    /// Takes `commands` from the tally of those that the wrapper of `Raft` has proposed. Any that
+    /// the tally lacks must have bypassed the wrapper. Returns their number, and passes it to
+    /// `count` unless the application counts them.
     #[inline]
     fn take(&self, commands: u64, count: impl FnOnce(u64)) -> u64 {
         let direct =
@@ -96,8 +101,8 @@ impl DirectWrites {
             .unwrap_or_else(|word| word)
     }
 
-    /// Drops the cancelled commands from the tally. Call it only once the node can no longer apply
-    /// them as its own.
+    /// Drops the cancelled commands from the tally of those that the wrapper of `Raft` has
+    /// proposed. Call it only once the node can no longer apply them as its own.
     #[inline]
     pub fn forget_cancelled(&self) {
         self.subtract(|word| (word % WAITING).saturating_sub(word / WAITING));
@@ -115,12 +120,15 @@ impl DirectWrites {
         self.wrapped_commands.fetch_sub(commands.wrapping_mul(WAITING), Ordering::Relaxed);
     }
 
-    /// Called when openraft answers the wrapper, with the write's `index` unless it was refused. If
-    /// direct commands were mistaken for this write's, passes their number to `count`.
+    /// Called when openraft answers a write that passed through the wrapper of `Raft`. `index` is
+    /// `None` if the write was refused. While the write waited, commands that bypassed the wrapper
+    /// may have been mistaken for its own, and so left uncounted. Their number is passed to `count`
+    /// now.
     #[inline]
     pub fn on_answered(&self, index: Option<u64>, commands: u64, count: impl FnOnce(u64)) {
-        // Take the write from the tally unless an applied batch already has. No batch does if the
-        // write was refused, if its entry was forgotten, or if it was applied during a pause.
+        // Take the write from the tally of proposed commands, unless `on_applied` already has. It
+        // has not if the write was refused, if the probe has forgotten its entry, or if it was
+        // applied while the probe was paused.
         if index.is_none_or(|index| index > self.own_batch_end.load(Ordering::Relaxed)) {
             self.take(commands, count);
         }

@@ -16,7 +16,7 @@ pub(crate) struct EndGuard<Id: NodeId, K> {
     state: Option<Arc<ProbeState<Id, K>>>,
     /// The number of the node that this wrapper was made for, counted from 1.
     node: u64,
-    /// Whether that node ends with this wrapper.
+    /// Whether dropping this wrapper means that the node has ended.
     ends_node: bool,
 }
 
@@ -30,7 +30,8 @@ impl<Id: NodeId, K> EndGuard<Id, K> {
         EndGuard { state, node, ends_node: false }
     }
 
-    /// Called when a node starts that cannot run without this wrapper.
+    /// Called when a node starts that cannot run without this wrapper. Dropping the wrapper then
+    /// counts as the end of that node.
     pub fn on_started(&mut self) {
         let Some(state) = &self.state else { return };
         let mut incarnations = state.incarnations.lock();

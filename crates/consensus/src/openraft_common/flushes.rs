@@ -12,7 +12,7 @@ use tachometer_engine::adapter::probe::Loan;
 use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_engine::{Operation, Operations};
 
-/// The value of `Flushes::marked_append` if the timeline has no mark for the append.
+/// The value of `Flushes::marked_append` if the stages of the latest append are not being tracked.
 const UNMARKED: u64 = u64::MAX;
 
 /// The state that a log's wrapper shares with its [`AppendTimer`]s.
@@ -21,7 +21,7 @@ const UNMARKED: u64 = u64::MAX;
 #[derive(Debug)]
 #[repr(C)]
 pub(crate) struct Flushes {
-    /// The number of the latest append in the timeline.
+    /// The number under which the timeline tracks the latest append, or [`UNMARKED`].
     marked_append: AtomicU64,
     /// Whether the log times its own appends. This is set by `times_itself`, or when the log first
     /// starts a timer.
@@ -145,8 +145,8 @@ pub struct Appending(Option<Flush>);
 struct Flush {
     flushes: Arc<Flushes>,
     started: Instant,
-    /// Tracks the flush as an operation in progress. This is `None` if the flush got the timeline's
-    /// one slot, which is cheaper.
+    /// Tracks the flush as an operation in progress if it overlaps another. It is `None` if the
+    /// flush is tracked in `Timeline::flush`, which is cheaper but holds only one.
     overlapping: Option<Operation<'static>>,
     number: Option<AppendNumber>,
     /// Keeps the log's busy clock running while the node waits for this flush.

@@ -105,10 +105,11 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
             committed: status.committed.unwrap_or(0).max(status.last_applied),
             counted: counted_index.clone(),
         });
-        // Entries wait if the status or the log's hooks show any beyond `done`. The hooks are
-        // needed because the core reports its status only between rounds of its loop, and a round
-        // lasts for as long as proposals queue for the log. If flushes block the core, it answers
-        // no client during a round, however much it commits, so only applied entries count as done.
+        // Decide whether entries wait to be committed, which is so if any lie beyond `done`.
+        // Besides the status, ask the append history, which the log's wrapper fills. openraft's
+        // core reports its status only between rounds of its loop, and a round lasts for as long as
+        // proposals queue for the log. If flushes block the core, it answers no client during a
+        // round, however much it commits, so only applied entries count as done.
         let done = if self.flushes.blocks_node { status.last_applied } else { committed };
         let has_more = replica.append_history.lock().appends_from(done + 1).next().is_some();
         status.waiting_at = (has_more || done < status.last_index.max(committed)).then_some(done);
@@ -121,8 +122,8 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         let unflushed_since = flushed.and_then(|index| history.unflushed_since(index));
         drop(history);
         let unflushed_age = Duration::from_nanos(unflushed_since.map_or(0, Stamp::elapsed_ns));
-        // While the node is in a call of its log, it reports no flush. Use the log's own timer
-        // then.
+        // While the node is in a call of its log, openraft does not report finished flushes. Take
+        // the age of the oldest unflushed entry from the log's `AppendTimer` then.
         let is_in_log = flushed.is_some() && replica.timeline.log_writes.read().0 > 0;
         let unflushed_age = if is_in_log { self.flushes.oldest_age() } else { unflushed_age };
         replica.series().condition.unflushed_age.set(unflushed_age.as_secs_f64());
@@ -132,9 +133,9 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     }
 }
 
-/// Returns the silence after which a leader considers a peer down. It must exceed what a healthy
-/// idle peer reaches: that peer's silence stays at [`GRACE`], and then grows while the next
-/// heartbeat is answered, for which openraft allows one interval.
+/// Returns for how long a peer may be silent before its leader considers it down. This must exceed
+/// the silence of a healthy idle peer. That stays at [`GRACE`] between heartbeats, and then grows
+/// until the next one is answered, for which openraft allows one heartbeat interval.
 fn peer_timeout(heartbeat: Duration) -> Duration {
     heartbeat.saturating_mul(PEER_TIMEOUT_HEARTBEATS).max(GRACE.saturating_add(heartbeat))
 }

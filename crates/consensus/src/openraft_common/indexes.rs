@@ -3,8 +3,8 @@
 //! The node reports its indexes together, but only between two rounds of its loop. The hooks of its
 //! log see the last index and the commit index earlier, and publish them before they record
 //! anything that depends on them. The two are upper bounds of the other indexes and of the counts,
-//! so a snapshot is in order if it has their newest values. They are therefore read again after the
-//! cut, and [amend](Amendments) the snapshot.
+//! so a metrics snapshot is consistent if it has their newest values. They are therefore read again
+//! after the snapshot has collected all series, and [correct](Amendments) it.
 
 use crate::replica::registration::Registration;
 use crate::timeline::Timeline;
@@ -21,7 +21,8 @@ pub(crate) type CountedIndex = Arc<Mutex<u64>>;
 struct CountedIndexes(Mutex<HashMap<usize, Weak<Mutex<u64>>>>);
 
 pub(crate) struct Indexes {
-    /// Holds the two indexes, in a cache line that the hooks write anyway.
+    /// Holds the last log index and the commit index, in a cache line that the log's hooks write
+    /// anyway.
     timeline: Arc<Timeline>,
 
     state: Mutex<State>,
@@ -35,7 +36,7 @@ struct State {
     counted: u64,
     /// The highest commit index before the last start of a node.
     earlier_committed: u64,
-    /// `None` while the gauges are not updated.
+    /// The indexes that the node last reported, or `None` while the gauges are not updated.
     reported: Option<Reported>,
 }
 
@@ -74,7 +75,8 @@ impl Indexes {
         raise(&mut self.state.lock().counted, index);
     }
 
-    /// Returns the index that all probes of the node `identity` share.
+    /// Returns the index up to which the commits of the node `identity` are counted. All probes of
+    /// that node share it, so that they count each commit once.
     pub fn counted_index(&self, identity: usize) -> CountedIndex {
         // Drop the reference to the former node's index first. An identity is an address, which the
         // next node may reuse.
@@ -117,8 +119,8 @@ impl Indexes {
     fn export(&self, reported: &Reported, counted: &mut u64) -> u64 {
         let committed = self.timeline.commit_index.get().max(reported.committed);
         let series = self.timeline.series();
-        // Take the highest of the three, because a snapshot, or an append during a pause, extends
-        // the log without the hooks seeing it.
+        // Take the highest of the indexes as the log's end. Installing a Raft snapshot, or
+        // appending while the probe is paused, extends the log without the hooks seeing it.
         series
             .raft
             .last_log_index

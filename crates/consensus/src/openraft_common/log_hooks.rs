@@ -70,8 +70,8 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
         self.prepare_to_lead();
     }
 
-    /// If the node leads, prepares its timeline, and marks the uncommitted entries that it has
-    /// inherited. It will commit those too.
+    /// If the node leads, prepares to time the stages of its writes. That includes the uncommitted
+    /// entries from earlier terms, because it will commit those too.
     fn prepare_to_lead(&mut self) {
         let Some(shared) = self.shared.as_ref().filter(|shared| shared.votes.is_leader()) else {
             return;
@@ -214,8 +214,8 @@ impl<'a, Id, K> LogCall<'a, Id, K> {
     #[inline]
     fn start(shared: &'a ProbeState<Id, K>, now: Instant) -> Self {
         shared.replica.timeline.log_writes.set(1, Some(now));
-        // Run the log's clock on any node that has ever led, because the writes of a deposed leader
-        // can still be waiting.
+        // Measure the time spent in the log on any node that has ever led, not only on the leader.
+        // The writes of a deposed leader can still be waiting, and their stages need that time.
         if shared.replica.timeline.has_led() {
             shared.replica.timeline.log.start(now);
         }

@@ -178,8 +178,9 @@ impl<Id: NodeId, K> Apply<'_, Id, K> {
             let direct = shared.direct_writes.on_applied(last_index, own_commands, |direct| {
                 count_direct(timeline, &shared.direct_writes, direct)
             });
-            // The order of these conditions matters: `on_applied` must see every apply, even
-            // without direct writes. An application that reports its writes times them itself.
+            // Time the writes that bypassed the wrapper of `Raft`, unless the application reports
+            // its writes itself. Keep the order of the conditions: `on_applied` must see every
+            // apply, even one without such writes.
             if timeline.has_led()
                 && let Some(parts) = timeline.on_applied(self.indexes.clone(), now)
                 && direct > 0
@@ -196,8 +197,8 @@ impl<Id: NodeId, K> Apply<'_, Id, K> {
         timeline.sampling.record(Kind::Apply, (now - started).ns(), 1, now);
     }
 
-    /// Records the durations of the batch's direct `commands`, which are assumed to be spread
-    /// evenly over its entries.
+    /// Records the durations of the batch's `commands` that bypassed the wrapper of `Raft`. They
+    /// are assumed to be spread evenly over the batch's entries.
     #[inline(never)]
     fn time_direct_writes(&self, parts: Applied<'_>, commands: u64, now: Instant) {
         let Timeline { recorder, sampling, .. } = &*self.shared.replica.timeline;

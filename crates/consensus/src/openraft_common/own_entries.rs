@@ -78,8 +78,8 @@ impl OwnEntries {
         self.end.load(Relaxed) <= self.applied_end.load(Acquire)
     }
 
-    /// Called when the node has won an election. Its next entry is blank, which `Contents` cannot
-    /// tell if the application has its own entry type.
+    /// Called when the node has won an election. Its next entry is a blank one, and no client's
+    /// write. The entry itself does not show that if the application has its own entry type.
     pub fn on_elected(&self) {
         self.is_elected.store(true, Relaxed);
     }
@@ -115,8 +115,9 @@ impl OwnEntries {
         self.end.swap(LEADING, Release);
     }
 
-    /// Forgets the node's own entries. Called at a start, and for an append during a pause, whose
-    /// entries may be blank or another leader's.
+    /// Forgets which entries the node has appended for clients. Called when it starts, and when it
+    /// appends while the probe is paused, because those unseen entries may be blank or another
+    /// leader's.
     #[inline]
     pub fn on_unseen_append(&self) {
         self.on_appended(0, false);

@@ -78,7 +78,8 @@ pub(crate) struct ProbeState<Id, K> {
 
     /// Spawns a task on the node's executor. Set once the probe follows a node.
     pub spawn_ticker: OnceLock<fn(Ticker)>,
-    /// The newest log's `is_busy` flag, which waits here until its ticker is spawned.
+    /// The flag with which the newest log wrapper tells its ticker task that the node is busy. It
+    /// is kept here until that task is spawned.
     pub next_ticker: Mutex<Option<Weak<AtomicBool>>>,
     /// The roles in the last applied membership, and the log index of the latest membership whose
     /// changes were counted.
@@ -160,8 +161,9 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         self.gauge_updates.update();
         self.replica.timeline.publish_slowest();
         self.core_monitor.stop();
-        // Unregister the replica after `stop` has returned, and not in its closure. That runs under
-        // the updater's lock, for which a scan of the groups may be waiting.
+        // Unregister the replica after `stop` has returned, and not in its closure. The closure
+        // runs under the lock of `gauge_updates`, for which a scan of the node's groups may be
+        // waiting. That would deadlock, because unregistering waits for the scan.
         self.gauge_updates.stop(|| ());
         self.replica.unregister();
         self.indexes.freeze();
@@ -263,8 +265,9 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         }
     }
 
-    /// Forgets the cancelled writes once the node follows and has applied all of its own entries.
-    /// Any that are still in the tally were lost or refused.
+    /// Stops expecting the cancelled writes to be applied, once the node is a follower and has
+    /// applied all entries that it appended for clients. Any that are still outstanding were lost
+    /// or refused.
     #[inline]
     pub fn forget_lost_writes(&self) {
         if self.votes.is_following() && self.own_entries.are_applied() {
@@ -300,8 +303,9 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
 }
 
 impl<Id, K> ProbeState<Id, K> {
-    /// Spawns the ticker of the node's log, unless it runs. Must be called on the node's task.
-    /// Returns `false` if the probe follows no node yet.
+    /// Spawns the task that shows whether the node's executor runs, unless the current log already
+    /// has one. Must be called on the node's task. Returns `false` if the probe follows no node
+    /// yet.
     #[cold]
     pub fn start_ticker(&self) -> bool {
         let Some(spawn) = self.spawn_ticker.get() else { return false };

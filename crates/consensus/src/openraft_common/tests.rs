@@ -349,7 +349,7 @@ fn sampled_timing_keeps_the_counts_of_wrapped_and_direct_writes() {
             state.replica.sample_timing();
             let connection = Connection::new(&state, &2);
             for index in 1..=WRITES {
-                // There are more senders than tallies.
+                // Use more senders than `ProbeState::leaders` can cache.
                 state.on_append_received(&(2 + index / 10 % 8));
                 let write = index.is_multiple_of(2).then(|| ClientWrite::start(&state, 1));
                 let (flush, call) = (

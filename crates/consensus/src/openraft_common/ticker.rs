@@ -21,12 +21,13 @@ const IDLE_PERIOD: Duration = Duration::from_secs(1);
 /// How late the task's timer may fire without that counting as a stall.
 const TOLERANCE: Duration = Duration::from_millis(20);
 
-/// The task. It runs until the node's log is dropped.
+/// A task that wakes regularly on the node's executor, and so shows when that is stalled. It runs
+/// until the node's log is dropped.
 pub(crate) struct Ticker {
     pub(super) timeline: Arc<Timeline>,
     pub(super) core_monitor: Arc<CoreMonitor>,
-    /// The log owns this, and sets it when the node appends as the leader. Relaxed: it only decides
-    /// how long the task sleeps.
+    /// Whether the node has appended as the leader since the task last woke. The log's wrapper owns
+    /// and sets the flag. Relaxed: it only decides how long the task sleeps.
     pub(super) is_busy: Weak<AtomicBool>,
 }
 

@@ -12,7 +12,8 @@ use tachometer_engine::Stamp;
 /// The value of `Votes::pre_voted_at` while no pre-vote is in progress.
 const NO_PRE_VOTE: u64 = u64::MAX;
 
-/// The least time that is allowed for a late tick.
+/// The least time that is allowed for openraft's tick to be late, before a pre-vote that was not
+/// repeated counts as ended.
 const MIN_TICK_ALLOWANCE: Duration = Duration::from_millis(500);
 
 /// A vote in either version of openraft.

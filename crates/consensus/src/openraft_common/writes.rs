@@ -14,7 +14,7 @@ use std::sync::Once;
 use tachometer_catalogue::raft::Outcome;
 use tachometer_engine::diagnostics::{Level, log_message};
 
-/// Counts direct `commands` as successful.
+/// Counts `commands` that bypassed the wrapper of `Raft` as successful.
 #[inline]
 pub(super) fn count_direct(timeline: &Timeline, writes: &DirectWrites, commands: u64) {
     static WARNING: Once = Once::new();

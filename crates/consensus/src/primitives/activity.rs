@@ -106,7 +106,7 @@ impl Slot {
         self.0.store(0, Relaxed);
     }
 
-    /// Like [`InProgress::read`].
+    /// Returns 1 and the age of the operation in the slot, or 0 and zero if the slot is free.
     pub fn read(&self) -> (usize, Duration) {
         let now = (self.0.load(Relaxed) != 0).then(now);
         match (now, self.0.load(Relaxed)) {
@@ -129,7 +129,8 @@ impl Slot {
 pub(crate) struct Calls {
     /// Rises when a call begins or ends, and is odd in between.
     sequence: Published,
-    /// The readers' last odd `sequence`, and when they first saw it.
+    /// The last call that a reader saw in progress, given by its `sequence`, and when a reader
+    /// first saw it.
     seen: Mutex<(u64, Instant)>,
 }
 

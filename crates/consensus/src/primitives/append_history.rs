@@ -22,26 +22,29 @@ use tachometer_engine::Stamp;
 
 const MAX_RUNS: usize = tachometer_adapters::limits::MAX_OPENRAFT_MARKS;
 
-/// An append extends the newest run if that run began less than this long ago.
+/// Appends less than this far apart share one record of their times, called a run. The time counts
+/// from the run's first append.
 const RESOLUTION_NS: u64 = 1_000_000;
 
 /// A merged run may span at most its age divided by this. With that ratio, [`MAX_RUNS`] runs can
 /// cover a year.
 const AGE_DIVISOR: u64 = 8;
 
-/// Fewer runs than this are never merged.
+/// Runs of entries are merged to save memory only once there are this many.
 const MIN_MERGED_RUNS: usize = 64;
 
-/// The least number of free places after merging, and the step in which the list grows.
+/// The least number of free places in the list of runs after merging, and the step in which that
+/// list grows.
 const SPARE_RUNS: usize = 16;
 
 /// The maximum number of runs that remain after merging.
 const RUNS_AFTER_MERGING: usize = MAX_RUNS * 7 / 8;
 
-/// The number of runs whose spacing shows how often entries come.
+/// The usual time between appends is estimated from this many of the newest runs of entries.
 const RECENT_RUNS: usize = 8;
 
-/// A longer gap between appends means that the log is idle, and does not count as an interruption.
+/// A longer gap between appends means that the log is idle. It then does not count as time lost to
+/// a change of leader.
 const LONGEST_INTERRUPTION_NS: u64 = 20_000_000_000;
 
 /// The append times and sizes of one log's entries, as a list of runs.

@@ -5,8 +5,8 @@ use super::sync::light_barrier;
 use super::tally::Tally;
 use std::cell::Cell;
 
-/// One sampled addition stands for at most the count so far divided by this. The count is therefore
-/// exact up to twice this number.
+/// The count of arrivals is exact up to twice this number. Beyond that, only some requests add to
+/// it, each in a step of the count so far divided by this number.
 const RESOLUTION: u64 = if cfg!(tachometer_loom) { 1 } else { 1_024 };
 
 /// The number of requests that have arrived since the last scan. An estimate is enough, because it
@@ -47,8 +47,9 @@ impl Arrivals {
         }
     }
 
-    /// Returns the arrivals since the last call. Of a large count, it leaves one for the next call,
-    /// as the argument above requires.
+    /// Returns the arrivals since the last call. Of a large count, it leaves one for the next call.
+    /// Some requests did not add to such a count, and that one makes the next scan look for them
+    /// too.
     pub fn take(&self) -> u64 {
         let count = self.0.take();
         if count / RESOLUTION <= 1 {

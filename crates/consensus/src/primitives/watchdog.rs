@@ -13,7 +13,7 @@ use tachometer_engine::adapter::probe::Published;
 /// The shortest pause that the collector of process metrics measures.
 const SHORTEST_PAUSE_NS: u64 = 100 * MS;
 
-/// What it means if the loop is silent.
+/// Whether a loop is expected to tick, which decides whether its silence means that it is stuck.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Expectation {
     /// A silence means nothing, because no task feeds the watchdog.
@@ -44,13 +44,13 @@ pub(crate) struct Watchdog {
 }
 
 impl Watchdog {
-    /// Returns the running time at `now`.
+    /// Converts `now` to the running time, a clock that stands still while the loop is overdue.
     #[inline]
     pub fn running(&self, now: Instant) -> RunningTime {
         RunningTime(self.clock.read(now.0).0)
     }
 
-    /// Returns by how much the task is late at `now`.
+    /// Returns by how much the task that feeds the watchdog has missed its deadline at `now`.
     #[inline]
     pub fn overdue(&self, now: Instant) -> Span {
         Span(self.clock.read(now.0).1)
@@ -67,7 +67,8 @@ impl Watchdog {
         self.delay.add(delay.0);
     }
 
-    /// Called by the task, which will call again within `allowance`.
+    /// Feeds the watchdog: the loop's task runs `now`, and promises to call again within
+    /// `allowance`.
     pub fn on_seen(&self, now: Instant, allowance: Span) {
         self.clock.extend(now.0, allowance.0);
         self.seen_at.set(now.0);

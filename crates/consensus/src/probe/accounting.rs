@@ -14,12 +14,13 @@ use crate::primitives::watchdog::Watchdog;
 use crate::time::{Instant, MS, RunningTime, STALL_NS, Span};
 use std::ops::Range;
 
-/// How often a busy loop feeds the watchdog.
+/// How often a busy loop tells its watchdog that it runs, and accounts for its delays.
 const CHECK_MS: u64 = 20;
 
-/// The longest interval between ticks that is expected. It is also assumed before the first tick.
-/// It is small enough that two such intervals with their checks, plus a second without requests,
-/// stay below the 3 s after which a peer counts as down.
+/// The longest interval between a loop's ticks that is expected. It is also assumed before the
+/// first tick. A stalled loop counts as running for two intervals and two `CHECK_MS`, and a peer's
+/// silence grows for a second without requests. The sum must stay below the 3 s after which a peer
+/// counts as down.
 const MAX_TICK_MS: u64 = 960;
 
 /// The period of the loop's timer is trusted once this many intervals between ticks have been seen.
@@ -50,11 +51,13 @@ pub(super) struct LoopTime {
     /// Whether the loop has looked for messages since `last_stall`.
     has_polled: bool,
     blocked_since: Instant,
-    /// The part of the current block that checks have already counted as a delay.
+    /// How much of the append or apply that now blocks the loop `check` has already counted as a
+    /// delay, so that it is not counted twice.
     counted_delay: Span,
     millisecond: Span,
-    /// The start and the end of the last stall. Its initial value ends after [`Instant::ZERO`], so
-    /// that an untimed request always counts as having met a stall.
+    /// The start and the end of the loop's last stall. An untimed request has [`Instant::ZERO`] as
+    /// its start. The initial value ends after that, so that such a request always seems to overlap
+    /// a stall, and is never taken for a round trip.
     last_stall: Range<Instant>,
     ticks: Ticks,
 }
@@ -67,9 +70,9 @@ struct Ticks {
     /// The usual time between two ticks. It rises when the loop is slow in every turn, so that such
     /// a loop still counts as running, and notices a silent peer.
     interval: Span,
-    /// The lowest mean of all intervals since the first tick. It does not rise, so that slow turns
-    /// are not charged to round trips. It is zero before the first tick, when any gap may be a
-    /// stall.
+    /// The estimated period of the loop's timer: the lowest that the mean interval between ticks
+    /// has been. It does not rise, so slow turns count as delays of the loop, and not as part of
+    /// round trips. It is zero before the first tick, when any gap may be a stall.
     period: Span,
 }
 
@@ -182,8 +185,9 @@ impl LoopTime {
         self.blocker = Blocker::None;
     }
 
-    /// Counts the current block as a delay, unless it is too short to show that the work ran on the
-    /// loop's thread.
+    /// Counts the time for which the current apply has blocked the loop as a delay of the loop. A
+    /// short time is ignored, because the loop may just have been idle while another thread
+    /// applied.
     #[inline(always)]
     pub fn count_block_as_delay(&mut self, watchdog: &Watchdog) {
         let blocked = self.now - self.blocked_since;

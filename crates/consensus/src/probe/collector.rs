@@ -33,17 +33,20 @@ pub(crate) struct Shared {
 #[repr(C)]
 pub(super) struct State {
     dormant: Option<Dormant>,
-    /// The fingerprint of an idle and settled node, and when the collector first saw it.
+    /// While the node is idle and its gauges are up to date: a value that changes if its loop runs,
+    /// and when the collector first saw that value.
     idle: Option<(Fingerprint, Instant)>,
     pub running: Option<Running>,
-    /// The progress from which the series were last set. `needs_amending` says whether that
-    /// happened after the collector had run.
+    /// The node's indexes and counts from which the series were last set. `needs_amending` says
+    /// whether they were set after the collector had run, so that the snapshot must be corrected.
     progress: Progress,
     needs_amending: bool,
-    /// The inputs of the last [`Shared::update`], if its gauges stay the same until these inputs or
-    /// the indexes change.
+    /// The inputs of the last [`Shared::update`], if that need not be repeated until they or the
+    /// indexes change. It is `None` while a gauge changes with time alone, as a follower's lag
+    /// does.
     settled: Option<Inputs>,
-    /// See `Probe::reports_appends_late`.
+    /// Whether entries can be committed or acknowledged before their append is reported. It is set
+    /// by `Probe::reports_appends_late`.
     pub has_late_appends: bool,
     /// The index up to which commits are counted. Those from before the first start never are.
     pub counted_commit: Option<u64>,
@@ -144,15 +147,16 @@ impl Shared {
         }
     }
 
-    /// Sets the gauges from `state` and the node's words.
+    /// Sets the gauges from `state`, and from the indexes and counts that the node's loop has
+    /// published.
     pub(super) fn update(&self, state: &mut State) {
         let Some(Running { id, status, counts_ticks }) = &mut state.running else { return };
         let (replica, progress, members) =
             (&self.replica, &mut state.progress, self.replica.members.all());
         progress.refresh(&self.replica.timeline.words, &members);
         publish_traffic(progress, &members);
-        // Only an update removes the members that are no longer listed, so the state is not settled
-        // until they are gone.
+        // Keep updating while nodes that the membership no longer lists still have series, because
+        // only an update removes them.
         let has_unlisted_members = members.len() > status.roles.len().max(1);
         drop(members);
         let inputs = self.inputs();
@@ -191,8 +195,7 @@ impl Shared {
         };
         let liveness = Liveness { timeout: ELECTION_GRACE, is_responsive: &is_responsive };
         replica.update(id, status, liveness);
-        // A follower that lags keeps the state from settling, because the age of its lag grows with
-        // time.
+        // Keep updating while a follower lags, because the age of its lag grows with time.
         let has_lag = status.replication.iter().flatten().any(|(_, matched)| {
             matched.map_or(status.knows_progress, |index| index < status.last_index)
         });
@@ -200,8 +203,8 @@ impl Shared {
         state.needs_amending = true;
     }
 
-    /// Gives the snapshot the [progress](crate::timeline::progress) that the node has made since
-    /// `collect`.
+    /// Corrects a snapshot with the [indexes and counts](crate::timeline::progress) that the node
+    /// has published since `collect` ran.
     fn amend(&self, amendments: &mut Amendments) {
         let (mut state, members) = (self.state.lock(), &self.replica.members);
         match &state.dormant {
@@ -254,8 +257,8 @@ impl Shared {
                 .publish(is_in_turn || self.replica.timeline.words.is_blocked.load(Relaxed));
             let idle = state.idle.filter(|it| it.0 == fingerprint).unwrap_or((fingerprint, now));
             state.idle = state.settled.is_some_and(|it| it.is_idle).then_some(idle);
-            // A row needs no dormant state, because its collector does not run at all while it is
-            // idle.
+            // `Dormant` makes collecting an idle replica cheap. A replica in `Groups` (a row) does
+            // not need it, because the scan of the groups skips the collectors of idle replicas.
             if state.idle.is_some()
                 && !self.replica.registration.is_row()
                 && (now - idle.1).ns() > DELAY_NS

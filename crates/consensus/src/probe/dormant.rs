@@ -13,13 +13,13 @@ use std::time::Duration;
 use tachometer_engine::adapter::wall_time;
 use tachometer_engine::{Counter, Gauge};
 
-/// A node becomes dormant after this long without a call. By then its running time stands still,
-/// and its round trips have expired.
+/// The collector switches to its shortcut for an idle node after this long without a call from the
+/// loop. By then the node's running time stands still, and its round trips have expired.
 pub(super) const DELAY_NS: u64 = 6_000 * MS;
 
-/// A value that shows whether an idle node's loop has run. Each call changes it before recording
-/// anything, except for `received` and the calls that lock the probe's state. A call that reads the
-/// clock changes `seen_at`, because it feeds the watchdog.
+/// A value that changes when an idle node's loop calls the probe. Each call changes it before
+/// recording anything, except for `Node::received` and the calls that lock the probe's state. A
+/// call that reads the clock changes `seen_at`, the time at which the watchdog last saw the loop.
 #[derive(Clone, Copy, PartialEq)]
 pub(super) struct Fingerprint {
     seen_at: Instant,
@@ -64,8 +64,9 @@ struct DormantPeer {
 }
 
 impl Dormant {
-    /// Returns the dormant state of a node whose series have just been set, or `None` if other
-    /// series than its four may still change with time.
+    /// Returns the state with which to update an idle node's series cheaply. They must just have
+    /// been set in full. Returns `None` if any series that `Dormant` does not hold may still change
+    /// with time.
     pub fn new(replica: &Replica<u64>, fingerprint: Fingerprint, now: Instant) -> Option<Dormant> {
         let metrics = &replica.registration.series.condition;
         let (is_serving, published_at) = replica.condition.at_rest()?;
@@ -104,7 +105,8 @@ impl Dormant {
             || self.peers.iter().any(|it| it.link.total(Traffic::Received) != it.received)
     }
 
-    /// Sets the series, or returns `false` if anything has happened.
+    /// Updates the series of an idle node that change with time alone. Returns `false` instead if
+    /// the node is no longer idle, so that all series must be set.
     pub fn publish(&mut self, replica: &Replica<u64>, now: Instant) -> bool {
         let timeline = &replica.timeline;
         // Check the clients' writes too, which arrive on other threads even if the loop does not

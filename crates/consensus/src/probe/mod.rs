@@ -1,5 +1,5 @@
-//! The probe for any consensus loop. A [`Probe`] starts a [`Node`], whose calls publish plain
-//! words, and the [collector] sets the gauges from those.
+//! The probe for any consensus loop. A [`Probe`] starts a [`Node`], whose calls only store indexes
+//! and counts. The [collector] sets the gauges from those before each metrics snapshot.
 
 mod accounting;
 mod collector;

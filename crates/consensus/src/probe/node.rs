@@ -73,7 +73,8 @@ pub struct Node {
     log: Log,
     entries: Entries,
     always_ticks: bool,
-    /// The value of `Words::starts` when this node started.
+    /// Which start of the probe created this node. If `Words::starts` differs, a newer node has
+    /// replaced it.
     number: u64,
     cluster: ClusterState,
 }
@@ -144,7 +145,8 @@ impl Node {
         }
     }
 
-    /// The part of a tick that never locks. A node without peers needs no more than this.
+    /// Records a tick, without the parts of [`tick`](Self::tick) that may lock. A node without
+    /// peers needs no more than this.
     #[inline]
     pub(crate) fn show_tick(&mut self) -> Instant {
         self.on_event();
@@ -244,7 +246,7 @@ impl Node {
         self.time.advance(now);
     }
 
-    /// Feeds the watchdog, and accounts for the time since it last read the clock.
+    /// Tells the watchdog that the loop runs, and counts any delay since the clock was last read.
     #[cold]
     #[inline(never)]
     fn check(&mut self, now: Instant) {
@@ -284,8 +286,8 @@ impl Node {
         self.timeline.words.is_blocked.store(false, Relaxed);
     }
 
-    /// Ends the loop's current block. The append or apply that caused it may go on in the
-    /// background.
+    /// Records that an append or an apply no longer blocks the loop. The operation itself may go on
+    /// in the background.
     #[inline(never)]
     fn resume(&mut self) {
         match self.time.blocker() {
@@ -539,9 +541,10 @@ impl Node {
     /// Reports a former member `id`: one that has just been removed or, if `has_campaigned`, one
     /// that asks for votes although it is no member.
     ///
-    /// This matters only among many groups. For this many `ticks`, a leader counts its group as
-    /// served for that node too. A follower does so instead while its leader is among the
-    /// `unasked`, the members that the former member does not know.
+    /// This matters only in `Groups`, where a node pages if it expects more groups than leaders
+    /// serve for it. So for this many `ticks`, the leader still counts its group as served for
+    /// `id`. If the leader is among the `unasked`, the members that `id` does not know, a follower
+    /// counts it instead.
     #[cfg(feature = "raft-base")]
     #[cold]
     pub(crate) fn note_former_member(
@@ -822,8 +825,8 @@ fn count_rare_response(
 
 // Section: the log, with its appends, its snapshots and its purges.
 
-/// How often a tick moves the times of the recent appends into the history. The rings that hold
-/// them until then cover only a second.
+/// How often a tick moves the times of the recent appends into the append history. Until then they
+/// are in ring buffers, which cover only a second.
 const KEEP_INTERVAL_NS: u64 = 500 * MS;
 
 #[derive(Default)]
@@ -835,7 +838,8 @@ struct Log {
     appends: Queue<Append>,
     /// The ID, the last index and the operation of each snapshot that is being installed.
     installs: VecDeque<(u64, u64, Operation<'static>)>,
-    /// The last index that is being applied during [`Blocker::LogOrApply`].
+    /// The last index that is being applied while the loop appends and applies in one step
+    /// ([`Blocker::LogOrApply`]).
     applying_too: u64,
     first_index: u64,
     /// The values of `appended_end` and of the clock when the append times were last saved.
@@ -1136,8 +1140,8 @@ impl Node {
     }
 }
 
-/// Marks an append in the timeline. This is not inlined, so that a follower's append does not pay
-/// for the registers that it needs.
+/// Records an append in the leader's timeline, from which the stages of writes are computed. This
+/// is not inlined, so that a follower's append does not pay for the registers that it needs.
 #[inline(never)]
 fn mark_append(
     log: &mut LogWriter,
@@ -1176,7 +1180,7 @@ struct Entries {
 struct Proposal {
     indexes: Range<u64>,
     arrived: Instant,
-    /// The time of the proposal, and the reading of the log's clock.
+    /// The time of the proposal, and the total time that the log had been busy by then.
     at: Instant,
     log: Span,
 }
@@ -1275,7 +1279,8 @@ impl Node {
         }
     }
 
-    /// Only the leader records batch sizes, so that each commit is counted once in the cluster.
+    /// Records the size of a committed batch. Only the leader does, so that each batch is counted
+    /// once in the cluster.
     #[inline(always)]
     fn count_batch(&self, indexes: &Range<u64>) {
         if self.is_leader {
@@ -1398,8 +1403,8 @@ impl Node {
             }
             let end = indexes.end.min(part_end);
             if is_timed {
-                // If the timeline's rings were full, the entry has no marks, and its stages are
-                // unknown.
+                // If too many batches were pending, the timeline has not recorded this entry's
+                // append and commit, and its stages are unknown.
                 let timing = part.proposed(*at, *log).unwrap_or_else(|| Timing::unknown(*at, now));
                 let timing = recorder.since(*arrived, timing);
                 if !IS_SAMPLED || timing.must_record(&timeline.sampling, end - indexes.start, now) {

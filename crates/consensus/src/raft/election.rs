@@ -8,7 +8,8 @@
 use crate::probe::Leaderless;
 use raft::{Raft, StateRole, Storage};
 
-/// The longest round, in election timeouts. By default, `raft` draws each from one to two.
+/// The longest that one round of an election lasts, in election timeouts. By default, `raft` picks
+/// each round's length at random between one and two.
 pub(super) const LONGEST_ROUND: u64 = 2;
 /// An election has failed after this many rounds, even if a majority keeps answering.
 const MAX_ROUNDS: u64 = 4;
@@ -22,7 +23,7 @@ pub(super) struct Election {
     /// Whether the election is no longer an ordinary one. This is reset only when the node has a
     /// leader again.
     has_failed: bool,
-    /// What the probe has been told.
+    /// The state of the election that was last reported to the probe.
     reported: Option<Leaderless>,
 }
 

@@ -138,7 +138,8 @@ impl Observer {
         node.tick();
     }
 
-    /// Reports the applied index and the membership, if they have changed unseen.
+    /// Reports the applied index and the membership, if calls that bypassed the wrapper have
+    /// changed them.
     #[inline(always)]
     fn report_applied<T: Storage>(&mut self, node: &mut Node, raft: &Raft<T>) {
         let log = &raft.raft_log;
@@ -154,8 +155,9 @@ impl Observer {
         self.members.0 = log.applied;
     }
 
-    /// Called before the application gets the `&mut RawNode`. Normally the next tick reports what
-    /// bypassed the wrapper. If no tick has come through the wrapper either, it is reported here.
+    /// Called before the application gets the `&mut RawNode`, whose calls bypass the wrapper.
+    /// Normally the next tick reports their effects. If no tick has ever come through the wrapper,
+    /// this reports the effects of the earlier calls instead.
     #[inline(always)]
     pub fn on_borrowed<T: Storage>(&mut self, node: &mut Node, raft: &Raft<T>) {
         if self.tick == 0 {
@@ -478,11 +480,12 @@ impl Observer {
         self.on_other_message(node, raft, &Header::of(message))
     }
 
-    /// Returns the peers that joined after a former member's log ends at `last_index`, and that it
-    /// therefore cannot ask for votes.
+    /// Returns the peers that a removed member does not know, and so cannot ask for votes, because
+    /// they joined after its log ends at `last_index`.
     ///
-    /// If one of them leads, a voter that is asked counts the former member instead. Only one voter
-    /// may do so, so the result is empty if a voter with a lower ID may be asked too.
+    /// If one of them leads, it never hears from the removed member. A voter that is asked then
+    /// counts the group as served for that member. Only one voter may do so, so the result is empty
+    /// if a voter with a lower ID may be asked too.
     #[cold]
     fn unasked<T: Storage>(&self, raft: &Raft<T>, last_index: u64) -> Vec<u64> {
         let mut unasked = Vec::new();

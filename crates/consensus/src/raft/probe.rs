@@ -22,7 +22,8 @@ pub struct Probe {
 /// The state that outlives a restart of the node. All accesses are relaxed, because the values only
 /// decide what is counted.
 pub(super) struct Shared {
-    /// Whether the application reports its writes, and its reads.
+    /// Whether the application reports its writes itself, and whether it reports its reads. The
+    /// adapter then does not count them.
     pub(super) has_writes: AtomicBool,
     pub(super) has_reads: AtomicBool,
     /// The membership changes up to this index have been applied before. `u64::MAX` until a node

@@ -38,8 +38,8 @@ impl IndexReads {
         push(&mut self.unconfirmed, Read { key: hash_of(context), tick, pending });
     }
 
-    /// `raft` confirms requests with the same context together, so one state can stand for several
-    /// reads.
+    /// Marks the reads that a quorum has confirmed. `raft` confirms requests with the same context
+    /// together, so one of the `states` can stand for several reads.
     pub fn on_confirmed(&mut self, states: &[ReadState]) {
         for state in states {
             let key = hash_of(&state.request_ctx);

@@ -27,13 +27,16 @@ pub(super) struct Work {
     /// background or in parts.
     appends_elsewhere: bool,
     applies_elsewhere: bool,
-    /// The indexes and the bytes of the append that has not begun.
+    /// The indexes and the bytes of entries that the application has been given to append, but
+    /// whose append has not been reported to the probe as begun.
     append: (Range<u64>, u64),
     /// The committed entries whose apply has not begun.
     apply: Range<u64>,
-    /// The last index of the apply that a mark has begun.
+    /// The last index of the apply that the application has begun by calling
+    /// `ProbedNode::applying`.
     marked_apply: Option<u64>,
-    /// The start of a `Ready` that has only entries to apply.
+    /// When the application got the current `Ready`, if that has entries to apply and none to
+    /// append.
     apply_only_since: Option<Stamp>,
 }
 
@@ -167,8 +170,9 @@ impl Work {
         node.apply_ended(index);
     }
 
-    /// Ends the turn, and begins any deferred work. The last `Ready` has been advanced before a
-    /// tick, even if that call bypassed the wrapper.
+    /// Called on each tick. Ends the loop's turn, and reports any append or apply as begun that the
+    /// application has not marked. A loop ticks only after it has advanced its last `Ready`, even
+    /// if that call bypassed the wrapper.
     #[inline]
     pub fn on_tick(&mut self, node: &mut Node) {
         node.turn_ended();

@@ -29,8 +29,9 @@ use tachometer_support::sync::Mutex;
 #[derive(Debug)]
 #[repr(C)]
 pub(crate) struct SeriesBinding {
-    /// The outlets for the clients' requests and reads. Those of the histograms that can be sampled
-    /// are in [`Sampling`].
+    /// The handles through which the clients' requests and reads are recorded. They can be
+    /// reconnected to other series. Those of the histograms that can be sampled are in
+    /// [`Sampling`].
     pub request_results: [[CounterOutlet; RESULTS.len()]; 2],
     pub read_counts: [CounterOutlet; 2],
     pub read_stages: [CounterOutlet; 2],
@@ -78,20 +79,20 @@ impl SeriesBinding {
         }
     }
 
-    /// Returns a number that changes after each handover.
+    /// Returns a number that changes each time the replica moves between shared series and its own.
     pub fn handovers(&self) -> u32 {
         // Acquire: whoever sees the number also loads the new series.
         self.handovers.load(Ordering::Acquire)
     }
 
-    /// Returns the current series, without a lock. Drop the result soon: after a handover, the old
-    /// series cannot be unregistered while it is held.
+    /// Returns the series that the replica records into, without a lock. Drop the result soon: if
+    /// the replica moves to other series, these cannot be unregistered while it is held.
     pub fn series(&self) -> Guard<Arc<Series>> {
         self.series.load()
     }
 
-    /// Calls `change` while no handover can happen, so that it can set a gauge together with the
-    /// summary.
+    /// Calls `change` with the replica's summary. The replica cannot move to other series
+    /// meanwhile, so `change` can set a gauge together with the summary.
     pub fn summarize<T>(&self, change: impl FnOnce(&mut Summary) -> T) -> T {
         change(&mut self.state.lock().summary)
     }
@@ -140,7 +141,8 @@ impl SeriesBinding {
         self.state.lock().members.iter().filter_map(Weak::upgrade).collect()
     }
 
-    /// Connects all outlets to the current series, after a `change` of what the replica records.
+    /// Applies `change` to the set of optional series that the replica has, and then connects all
+    /// of its recording handles to its current series.
     pub fn connect(
         &self,
         sampling: &Sampling,
@@ -155,9 +157,9 @@ impl SeriesBinding {
     /// Makes the replica record into `series` from now on.
     pub fn hand_over(&self, series: &Arc<Series>, sampling: &Sampling, recorder: &WriteRecorder) {
         let mut state = self.state.lock();
-        // Set the old `raft_node_info` to 0, because ended series appear in one more snapshot. The
-        // diagnosis then ignores them. They could otherwise show a replica as stopped that is only
-        // leaving.
+        // Set `raft_node_info` to 0 in the old series, so that the diagnosis ignores them. Ended
+        // series appear in one more snapshot, and could otherwise show a replica as stopped that
+        // has only moved to other series.
         if let Some(identity) = &state.identity {
             identity.set(0.0);
         }

@@ -15,7 +15,8 @@ use tachometer_engine::adapter::probe::{Published, SilenceClock};
 use tachometer_engine::adapter::{CounterOutlet, prefetch};
 use tachometer_support::sync::Mutex;
 
-/// For how long a silence grows after the last request. This equals TiKV's tick interval, which is
+/// For how long a follower's silence keeps growing after the leader's last request. An idle leader
+/// waits for nothing, so the silence then stands still. The value is TiKV's tick interval, which is
 /// longer than that of most applications.
 pub(crate) const GRACE: Duration = Duration::from_secs(1);
 

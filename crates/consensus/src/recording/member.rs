@@ -19,8 +19,8 @@ use tachometer_support::sync::Mutex;
 /// The series of one member, which can be this node.
 #[repr(C)]
 pub(crate) struct Member {
-    /// The requests received from the member that are not in their counter yet; see
-    /// [`TalliedPeers`].
+    /// The append-entries requests received from the member that are not in their counter yet. With
+    /// sampled timing, [`TalliedPeers`] moves them there when a snapshot is taken.
     pub received: Tally,
     /// The metrics of calls to the member. Unset for this node itself.
     pub peer: std::sync::OnceLock<Box<Peer>>,
@@ -165,8 +165,8 @@ fn traffic_counters(metrics: &PeerMetrics) -> [&Counter; 4] {
 }
 
 impl Peer {
-    /// Returns the current series, without a lock. Drop the result soon, because it keeps them
-    /// registered after a handover.
+    /// Returns the peer's series, without a lock. Drop the result soon: if the replica moves to
+    /// other series, these cannot be unregistered while it is held.
     pub fn series(&self) -> Guard<Arc<MemberSeries>> {
         self.series.load()
     }
@@ -214,7 +214,8 @@ impl Peer {
         self.publish(true, matched.unwrap_or(0), lag, age);
     }
 
-    /// Amends the series that follow from the peer's progress.
+    /// Corrects a snapshot with the current values of the series that follow from the peer's
+    /// progress.
     pub fn amend(&self, amendments: &mut Amendments) {
         let series = self.series();
         let PeerMetrics { matched_index, lag_entries, lag_seconds, entries_replicated, .. } =
@@ -276,8 +277,9 @@ impl Drop for Member {
 /// The peers whose requests are counted in tallies instead of counters, as they are with sampled
 /// timing.
 ///
-/// The tallies are taken after the cut, and effects before their causes. So a snapshot has no
-/// duration without its response, and no response without its request.
+/// The tallies are moved into the counters after a snapshot has collected its histograms, and
+/// responses before requests. So a snapshot has no duration without its response, and no response
+/// without its request.
 #[derive(Debug, Default)]
 pub(crate) struct TalliedPeers(Mutex<Vec<Weak<Member>>>);
 

@@ -37,7 +37,8 @@ use tachometer_engine::{Counter, Histogram};
 use tachometer_support::sync::Mutex;
 use windows::Windows;
 
-/// The shortest time from which a rate and a limit are derived.
+/// The shortest time for which operations are observed before the sampling is adapted to their rate
+/// and their durations.
 const MIN_INTERVAL_NS: u64 = 500 * MS;
 
 /// The histograms of one node, and their sampling.
@@ -47,15 +48,17 @@ pub(crate) struct Sampling {
     // The fields are ordered so that the first cache line changes only once per window.
     /// No window begins before this instant.
     next_window: AtomicU64,
-    /// For each kind, the value from which on operations are never skipped. It is 0 while none are.
+    /// For each kind of operation, the value at or above which it is always recorded. Smaller
+    /// values may be skipped and estimated. The limit is 0 while nothing is skipped.
     limits: [AtomicU32; KINDS],
-    /// Values below this only need to be recorded: they are neither sampled nor a symptom. It is
-    /// zero if sampling is enabled.
+    /// Values below this go straight into their histogram: they are not sampled, and too small to
+    /// show that a group is slow. It is zero if sampling is enabled.
     plain_below: AtomicU32,
     /// The tallies of the skipped operations. The collector allocates them once the rate is high.
     skipped: OnceLock<Box<[Skipped; KINDS]>>,
     histograms: [HistogramOutlet; KINDS],
-    /// Set if the node is one of many groups.
+    /// Where late and failed operations are counted for this group alone. It is set only if the
+    /// replica is in `Groups`, whose shared histograms mix all groups.
     pub(crate) symptoms: Option<Arc<Symptoms>>,
     enabled: OnceLock<Box<Enabled>>,
 }
@@ -89,7 +92,7 @@ impl Sampling {
         }
     }
 
-    /// Sets the durations beyond which an operation is a symptom.
+    /// Sets the durations beyond which an operation counts as late, for a replica in `Groups`.
     pub fn expect(&self, limits: &Latencies) {
         let Some(symptoms) = &self.symptoms else { return };
         symptoms.expect(limits);
@@ -98,7 +101,7 @@ impl Sampling {
         _ = self.plain_below.fetch_update(Relaxed, Relaxed, update);
     }
 
-    /// Tells the row of a group that a client's request is open.
+    /// For a replica in `Groups`, counts a client's request that has just arrived.
     #[inline]
     pub fn note_arrival(&self, kind: Kind) {
         if let Some(symptoms) = &self.symptoms {
@@ -106,14 +109,16 @@ impl Sampling {
         }
     }
 
-    /// Tells the group's row of a change that neither the indexes nor the operations show.
+    /// For a replica in `Groups`, makes the next scan of the groups run its collectors. Call it
+    /// after a change that neither the indexes nor the operations show.
     pub fn note_change(&self) {
         if let Some(symptoms) = &self.symptoms {
             symptoms.changes.add(1);
         }
     }
 
-    /// Tells the group's row that a client has its answer.
+    /// For a replica in `Groups`, notes that a client has its answer, which ends a run of
+    /// cancellations.
     #[inline]
     pub fn note_answer(&self, kind: Kind) {
         if let Some(symptoms) = &self.symptoms {
@@ -121,7 +126,7 @@ impl Sampling {
         }
     }
 
-    /// Tells the group's row that a client has given up.
+    /// For a replica in `Groups`, counts a request whose client has given up.
     #[cold]
     pub fn note_cancellation(&self, kind: Kind) {
         if let Some(symptoms) = &self.symptoms {
@@ -129,7 +134,8 @@ impl Sampling {
         }
     }
 
-    /// Tells the group's row of operations that may be late.
+    /// For a replica in `Groups`, counts these operations as late if `duration_ns` exceeds their
+    /// limit.
     #[cold]
     pub fn note(&self, kind: Kind, duration_ns: u64, count: u64) {
         if let Some(symptoms) = &self.symptoms {
@@ -137,7 +143,7 @@ impl Sampling {
         }
     }
 
-    /// Tells the group's row of operations that have failed.
+    /// For a replica in `Groups`, counts operations that have failed.
     pub fn note_failure(&self, kind: Kind, count: u64) {
         if let Some(symptoms) = &self.symptoms {
             symptoms.on_failed(kind, count);
@@ -176,8 +182,8 @@ impl Sampling {
         self.plain_below.load(Relaxed) == 0
     }
 
-    /// Returns `true` if `value` can go straight into its histogram, because it is neither sampled
-    /// nor a symptom.
+    /// Returns `true` if `value` can go straight into its histogram: sampling is off, and the value
+    /// is too small to show that a group is slow.
     #[inline(always)]
     pub fn is_plain(&self, value: u64) -> bool {
         value < u64::from(self.plain_below.load(Relaxed))
@@ -209,8 +215,9 @@ impl Sampling {
         }
     }
 
-    /// Like [`Sampling::record`], without the inlined path for plain values. That makes it smaller,
-    /// but slower unless it skips.
+    /// Records or skips `count` operations, like [`Sampling::record`], but does not inline the
+    /// shortcut for values that go straight into the histogram. The code is smaller, but slower
+    /// unless it skips.
     #[inline(always)]
     pub fn record_or_skip(&self, kind: Kind, value: u64, count: u64, now: Instant) {
         if !self.skip(kind, value, count, now) {
@@ -226,8 +233,9 @@ impl Sampling {
         }
     }
 
-    /// Skips `count` operations that end `now`, if it may. Otherwise, it does nothing and returns
-    /// `false`. The caller then asks [`Sampling::must_record`].
+    /// If `value` is ordinary and no sampling window is open, only tallies these `count`
+    /// operations, and returns `true`. Otherwise it does nothing, and the caller must ask
+    /// [`Sampling::must_record`].
     #[inline(always)]
     pub fn skip(&self, kind: Kind, value: u64, count: u64, now: Instant) -> bool {
         value < self.limit(kind) && self.window(now).is_none() && self.tally(kind, value, count)
@@ -238,7 +246,8 @@ impl Sampling {
         self.skipped.get().inspect(|all| all[kind as usize].add(value, count)).is_some()
     }
 
-    /// Returns the start of the window that is open at `now`, if any.
+    /// Returns the start of the sampling window that is open at `now`, if any. Operations are
+    /// followed in full only within such a window.
     #[inline(always)]
     fn window(&self, now: Instant) -> Option<Instant> {
         if now.0 < self.next_window.load(Relaxed) { None } else { self.find_window(now) }
@@ -254,9 +263,10 @@ impl Sampling {
         (start <= now).then_some(start)
     }
 
-    /// Adds operations that were not skipped to the sample, with the `stages` of their `value`.
-    /// Returns `true` if the caller must record them. Ordinary ones are tallied for the collector
-    /// instead, which spares a window the cache misses of the histograms.
+    /// Adds operations that [`Sampling::skip`] did not skip to the sample, with the `stages` of
+    /// their `value`. Returns `true` if the caller must record them in the histogram. Those of
+    /// ordinary duration are tallied for the collector instead, which avoids the cache misses of
+    /// the histograms.
     #[cold]
     #[inline(never)]
     pub fn must_record(
@@ -283,8 +293,8 @@ impl Sampling {
         !(value < limit && self.tally(kind, value, count))
     }
 
-    /// Called when something has stalled or failed. Nothing is skipped until an interval has been
-    /// calm.
+    /// Called when something has stalled or failed. Every operation is then recorded exactly, until
+    /// a whole interval between snapshots has been calm.
     #[cold]
     pub fn on_trouble(&self) {
         let Some(enabled) = self.enabled.get() else { return };
@@ -319,8 +329,8 @@ impl Sampling {
                 if one_in.is_some() {
                     sample.keep_values();
                 }
-                // After a troubled interval, set no limit, so that nothing is skipped until one has
-                // been calm.
+                // Set the limit below which operations may be skipped. After a stall or a failure,
+                // set none, so that everything is recorded until an interval has been calm.
                 let limit = seen.limit(current).filter(|_| one_in.is_some() && !is_troubled);
                 if limit.is_some() {
                     self.skipped.get_or_init(Box::default);

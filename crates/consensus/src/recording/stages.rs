@@ -16,11 +16,12 @@ use tachometer_engine::adapter::{CounterOutlet, HistogramOutlet, SlowestTable, l
 use tachometer_engine::{Group, LabelEnum as _, Stages};
 use tachometer_support::sync::Mutex;
 
-/// The number of threads that can offer a slowest write at once. The write of any further thread
-/// counts as a dropped timing.
+/// The number of threads that can report a candidate for the slowest write at once. The write of
+/// any further thread counts in `raft_dropped_timings_total`.
 const MAX_OFFERS: usize = 7;
 
-/// A time, and the readings of the node's other clocks at that time.
+/// A point in time, with three running totals at that point: how long the log and the state machine
+/// had been busy, and how long anything else had delayed the loop.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(crate) struct Moment {
     pub at: Instant,
@@ -51,7 +52,8 @@ impl Moment {
         }
     }
 
-    /// Returns the time until `later`, and the parts of it in which each clock ran.
+    /// Returns the time until `later`, followed by the parts of it in which the log was busy, the
+    /// state machine was busy, and the loop was delayed.
     #[inline(always)]
     pub fn until(self, later: Moment) -> [Span; 4] {
         let time = later.at - self.at;
@@ -61,7 +63,8 @@ impl Moment {
     }
 }
 
-/// The moments of one write. They may be out of order, if they are those of a neighbouring batch.
+/// When one write passed each of its steps. The moments may be out of order, because a write whose
+/// own batch was not recorded borrows those of a neighbouring batch.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Write {
     pub proposed: Moment,
@@ -178,7 +181,7 @@ pub(crate) struct WriteRecorder {
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Timing {
     pub start: Instant,
-    /// The reading of the log's clock at the proposal.
+    /// The total time for which the log had been busy when the write was proposed.
     log: Span,
     nanos: [u64; STAGES],
 }
@@ -198,8 +201,8 @@ impl Timing {
         Timing { start, log: Span::ZERO, nanos }
     }
 
-    /// Extends the timing back to a proposal at the earlier time `at`, when the log's clock read
-    /// `log`. Returns `None` if the proposal is later than the timing's start.
+    /// Extends the timing back to a proposal at the earlier time `at`, by which the log had been
+    /// busy for `log` in all. Returns `None` if the proposal is later than the timing's start.
     #[inline(always)]
     pub fn proposed(mut self, at: Instant, log: Span) -> Option<Timing> {
         let time = (at <= self.start).then(|| self.start - at)?;
@@ -344,8 +347,8 @@ impl Recording<'_> {
     #[inline(always)]
     pub fn add(&mut self, timing: &Timing, commands: u64) {
         self.recorder.durations.record_in(&self.group, timing.total(), commands);
-        // Tell the group's row of writes that may be late. With sampled timing, `must_record` has
-        // already done that.
+        // For a replica in `Groups`, count the writes as late if they are. With sampled timing,
+        // `must_record` has already done that.
         if !self.sampling.is_plain(timing.total()) && !self.sampling.is_enabled() {
             self.sampling.note(Kind::Write, timing.total(), commands);
         }

@@ -1,7 +1,8 @@
-//! What a group's hooks tell its [row](crate::groups) directly. The shared series cannot show it,
-//! because they mix all groups.
+//! Counts the arrivals and the late or failed operations of one of a node's [many
+//! groups](crate::groups). The shared series cannot show these, because they mix all groups.
 //!
-//! A scan that takes a count also sees what came before it, such as an open request.
+//! The counts are taken when the groups are scanned. A scan that takes a count also sees what came
+//! before it, such as an open request.
 
 use crate::primitives::arrivals::Arrivals;
 use crate::primitives::tally::Tally;
@@ -13,12 +14,13 @@ use tachometer_catalogue::thresholds::Latencies;
 /// The kinds whose arrivals are counted.
 pub(crate) const CLIENTS: [Kind; 3] = [Kind::WriteRequest, Kind::ReadRequest, Kind::Read];
 
-/// The counts that a scan takes from one group. For a healthy group, it reads only the first cache
-/// line.
+/// The counts of one group's requests and bad outcomes since the node's groups were last scanned.
+/// For a healthy group, a scan reads only the first cache line.
 #[derive(Debug, Default)]
 #[repr(C, align(64))]
 pub(crate) struct Symptoms {
-    /// Changes that neither the indexes nor the operations show.
+    /// Counts the changes that neither the indexes nor the operations show. Any of them makes the
+    /// next scan run the group's collectors.
     pub changes: Tally,
     pub arrivals: [Arrivals; CLIENTS.len()],
     /// Rises after any of `late` and `failed` has, so that a scan reads those only if it must.

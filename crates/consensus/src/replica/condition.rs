@@ -29,7 +29,8 @@ pub(crate) struct GroupView<'a, Id> {
 pub(crate) struct LeaderView<'a, Id> {
     /// Returns how long the leader has waited for a follower, or `None` if the follower responds.
     pub silence: &'a dyn Fn(&Id) -> Option<Duration>,
-    /// If entries wait to be committed, the index up to which the work is done.
+    /// If entries wait to be committed, the index of the last entry that no longer waits. Commits
+    /// are stalled if it stays the same.
     pub waiting_at: Option<u64>,
     pub accepts_proposals: bool,
     /// The last applied index, and the last one in the log.
@@ -115,15 +116,15 @@ struct State {
     commit_wait: Option<(u64, Stamp)>,
     /// A leader's [`LeaderView::indexes`].
     indexes: (u64, u64),
-    /// The time of the first snapshot during the oldest log write in progress, and the log's last
-    /// index at that time.
+    /// When a metrics snapshot first saw the oldest log write that is in progress, and the log's
+    /// last index at that time.
     log_wait: Option<(Stamp, u64)>,
     /// Since when work has waited for a silent loop, and [`Activity::open_writes`] at that time.
     work_wait: Option<(Option<u32>, Stamp)>,
     /// When the series were last set.
     published_at: Option<Stamp>,
-    /// Whether, at that time, the loop had long been silent, was allowed to be, and had no work
-    /// waiting.
+    /// Whether no gauge could change with time alone when the series were last set. That is so if
+    /// the loop had long been silent, was allowed to be, and had no work waiting.
     is_at_rest: bool,
 }
 
@@ -226,8 +227,8 @@ impl Condition {
         state.is_at_rest.then_some(state.can_commit).zip(state.published_at)
     }
 
-    /// Resumes counting the time served from `published_at`. The dormant collector has counted it
-    /// up to then.
+    /// Resumes counting `raft_serving_seconds_total` from `published_at`. Up to then, the
+    /// collector's shortcut for idle nodes has counted it.
     pub fn resume(&self, published_at: Stamp) {
         self.state.lock().published_at = Some(published_at);
     }

@@ -48,7 +48,8 @@ pub(crate) struct Status<Id> {
     pub durable: u64,
     /// `None` if commits are not reported.
     pub committed: Option<u64>,
-    /// If entries wait to be committed, the index up to which the work is done.
+    /// If entries wait to be committed, the index of the last entry that no longer waits. Commits
+    /// are stalled if it stays the same.
     pub waiting_at: Option<u64>,
     pub last_applied: u64,
     pub purged_index: u64,
@@ -105,8 +106,8 @@ pub(crate) struct Replica<Id> {
 }
 
 impl<Id> Replica<Id> {
-    /// Returns the current series. Drop the result soon, because it keeps them registered after a
-    /// handover.
+    /// Returns the series that the replica records into. Drop the result soon: if the replica moves
+    /// to other series, these cannot be unregistered while it is held.
     pub fn series(&self) -> Guard<Arc<Series>> {
         self.timeline.series()
     }
@@ -131,9 +132,9 @@ impl<Id> Replica<Id> {
 }
 
 impl<Id> Drop for Replica<Id> {
-    /// Marks a row's replica as stopped, if that has not happened yet. A probe that only follows an
-    /// openraft node can be dropped before it has seen the node stop. Its row stays, and must count
-    /// as stopped before the members are dropped.
+    /// Marks a replica in `Groups` as stopped, if that has not happened yet. A probe that only
+    /// follows an openraft node can be dropped before it has seen the node stop. Its row in the
+    /// table of groups stays, and must count as stopped before the members are dropped.
     fn drop(&mut self) {
         if self.registration.is_row() && self.timeline.summarize(|summary| summary.is_running) {
             self.publish_not_running();
@@ -185,8 +186,9 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
         {
             Ok(true) => {
                 let collect = |it: &Timeline| {
-                    // One of many groups must count its tallies here, because the remainder's
-                    // series are not amended after the cut.
+                    // A replica in `Groups` moves its peers' tallied requests into their counters
+                    // now. Others do so after the snapshot is taken, but the series that groups
+                    // share are not corrected then.
                     if it.sampling.symptoms.is_some() {
                         it.peers.count(|_| ());
                     }
@@ -235,7 +237,8 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
         self.requests.get_or_init(|| Requests::new(&self.registration, &self.timeline)).clone()
     }
 
-    /// Returns the node's [running time](crate::primitives::watchdog).
+    /// Returns the node's [running time](crate::primitives::watchdog), a clock that stands still
+    /// while its loop is stalled.
     pub fn running(&self) -> RunningTime {
         self.timeline.watchdog.running(now())
     }
@@ -271,8 +274,8 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
         for member in roles.keys() {
             self.members.get_or_register(&self.timeline, member);
         }
-        // Without a membership, keep the latest senders. A new node receives requests from its
-        // leader before it learns the membership.
+        // While the membership is unknown, keep the series of the nodes that have most recently
+        // sent requests. A new node hears from its leader before it learns the membership.
         if roles.is_empty() {
             self.members.retain_latest(id);
         } else {

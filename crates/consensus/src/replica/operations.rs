@@ -19,7 +19,7 @@ use tachometer_support::sync::Mutex;
 /// oldest timed operation still reveals a stall.
 const MAX_TIMED_OPERATIONS: u16 = 32;
 
-/// The reading of a kind without operations.
+/// The count and the oldest age for a kind of operation of which none is in progress.
 const NOTHING: (usize, Duration) = (0, Duration::ZERO);
 
 // The label values for the kinds of operation.

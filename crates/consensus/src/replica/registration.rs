@@ -21,8 +21,9 @@ pub(crate) struct Registration {
 }
 
 impl Registration {
-    /// Registers a replica in `registry`, as a row if that is the scope of a group. `is_polled`
-    /// says that only the replica's collectors can tell whether it has changed.
+    /// Registers a replica in `registry`. If that came from `Groups::group`, the replica gets a row
+    /// in the table of groups instead of series of its own. `is_polled` says that only the
+    /// replica's collectors can tell whether it has changed.
     pub fn register(
         registry: &Registry,
         is_polled: bool,
@@ -47,8 +48,8 @@ impl Registration {
         self.row.is_some()
     }
 
-    /// Returns the one `T` that all probes with the same gauges share. A row shares it with no
-    /// other.
+    /// Returns the one `T` that all probes in this registry scope share, because they set the same
+    /// gauges. A replica in `Groups` gets a `T` of its own.
     pub fn common<T: Any + Default + Send + Sync>(&self) -> Arc<T> {
         match self.registry() {
             Some(registry) if !self.is_row() => attached(&registry, "", T::default),
@@ -56,8 +57,9 @@ impl Registration {
         }
     }
 
-    /// Calls `collect` before snapshots, while `owner` exists. For a row, the scan calls it only
-    /// when needed, and the result is `None`, because the collector ends with the row.
+    /// Calls `collect` before metrics snapshots, while `owner` exists. For a replica in `Groups`,
+    /// it is called only when something may have changed. The result is then `None`, because the
+    /// collector ends when the replica leaves the table of groups.
     pub fn add_collector<T: Send + Sync + 'static>(
         &self,
         owner: &Arc<T>,
@@ -70,8 +72,9 @@ impl Registration {
         None
     }
 
-    /// Like [`Registration::add_collector`], for [`add_amending_collector`]. A row is amended while
-    /// it is promoted.
+    /// Like [`Registration::add_collector`], but also calls `amend` to correct each snapshot after
+    /// it is taken; see [`add_amending_collector`]. For a replica in `Groups`, `amend` is called
+    /// only while it has series of its own.
     pub fn add_amending_collector<T: Send + Sync + 'static>(
         &self,
         owner: &Arc<T>,

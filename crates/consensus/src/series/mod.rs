@@ -50,7 +50,7 @@ pub(crate) enum Kind {
 
 pub(crate) const KINDS: usize = Kind::Read as usize + 1;
 
-/// The bundles, and the members of their families, which are registered on first use.
+/// All metrics of a replica. The series with labels are registered on first use.
 #[derive(Debug)]
 pub(crate) struct Series {
     pub raft: RaftMetrics,
@@ -90,11 +90,12 @@ impl Series {
         Ok(series)
     }
 
-    /// Registers the series that many groups share. The handles of the `hidden` metrics work, but
-    /// are not exported.
+    /// Registers the series that many groups share. The metrics named in `hidden` can be recorded
+    /// into, but are not exported.
     pub fn register_shared(registry: &Registry, hidden: &[&str]) -> Result<Arc<Series>, Error> {
-        // Raise the families' limit, because they hold the peers of all groups. Each family then
-        // has room for as many peers as one with a single series per peer has by default.
+        // Raise the limit on the series of each metric, because these hold the peers of all groups.
+        // Even the metric with the most series per peer then has room for as many peers as the
+        // configured limit.
         let limit = configured_family_limit(registry).saturating_mul(MOST_SERIES_PER_PEER);
         Series::register_as(registry, &|metric| {
             hidden_if(metric.limit(limit), |name| hidden.contains(&name))

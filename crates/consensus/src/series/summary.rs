@@ -49,14 +49,15 @@ pub(crate) struct Summary {
 #[derive(Clone, Debug)]
 pub(crate) struct FormerMember {
     pub name: Arc<str>,
-    /// How often it has asked for a vote. With 0, it has only just been removed, and may well know
-    /// that.
+    /// How often the former member has asked for a vote. With 0, it has only just been removed, and
+    /// may well know that.
     pub requests: u32,
-    /// The members that it does not know, and so does not ask for votes. If one of them leads, this
-    /// replica counts the group as served in that leader's place. The list is empty on all voters
-    /// but one.
+    /// The members that the former member does not know, and so does not ask for votes. If one of
+    /// them leads, this replica counts the group as served in that leader's place. The list is
+    /// empty on all voters but one.
     pub unasked: Vec<Arc<str>>,
-    /// When it is forgotten. If it still existed, it would have asked for a vote again by then.
+    /// When the former member is forgotten. If its replica still existed, it would have asked for a
+    /// vote again by then.
     pub expires_at: Instant,
 }
 
@@ -120,8 +121,8 @@ impl Summary {
         series.condition.failure_cause.set(self.failure.map_or(0, |failure| failure as u8).into());
     }
 
-    /// Copies the summary into new `series` after a handover. It sets the gauges that no collector
-    /// sets, and those that none sets once the node has stopped.
+    /// Copies the summary into the `series` to which a replica has just moved. It sets the gauges
+    /// that no collector sets, and those that none sets once the node has stopped.
     pub fn restore(&self, series: &Series) {
         let raft = &series.raft;
         raft.running.set(self.is_running.into());

@@ -1,4 +1,5 @@
-//! Marks a leader's appends and commits in its timeline.
+//! Records when a leader appended and committed each batch. These records in its timeline are
+//! called *marks*, and the stages of each write are computed from them.
 
 use super::marks::{Commit, Marks};
 use super::{AppendNumber, GROWTH, MOST_PENDING, NONE, Timeline};
@@ -14,7 +15,8 @@ use std::sync::atomic::Ordering::Relaxed;
 pub(crate) struct LogWriter {
     /// The appends of this node as the leader that are not fully committed.
     uncommitted: Queue<Batch>,
-    /// The index at which an append would continue the marked ones.
+    /// The index after the last append that was recorded in the timeline. An append that starts
+    /// elsewhere follows a gap.
     next_index: Option<u64>,
     /// The number of a slow append that is durable, and the moment at which it became so. It is
     /// cached because its entries may be committed one by one.
@@ -30,13 +32,14 @@ struct Batch {
 }
 
 impl LogWriter {
-    /// Returns `true` if the log ends with marked entries.
+    /// Returns `true` if the log's latest append was recorded in the timeline, as a leader's are.
     pub fn is_marking(&self) -> bool {
         self.next_index.is_some()
     }
 
-    /// Returns the rings if they have room for one more record besides the pending commits and
-    /// `appends`. It grows them if needed, and returns `None` if the largest size is full.
+    /// Returns the ring buffers of appends and commits, if they have room for one more record
+    /// besides the unapplied commits and the uncommitted `appends`. It grows them if needed, and
+    /// returns `None` if the largest size is full.
     #[inline(always)]
     fn marks_with_capacity(timeline: &Timeline, appends: usize) -> Option<&Marks> {
         let marks = timeline.marks.get()?;
@@ -53,7 +56,8 @@ impl LogWriter {
         timeline.marks.grow(|_| marks.grown(GROWTH * marks.max_pending))
     }
 
-    /// Returns the number that the next append will have, if it will be marked.
+    /// Returns the number under which the timeline will record the next append, or `None` if it has
+    /// no room for it.
     #[inline]
     pub fn next_append(&self, timeline: &Timeline) -> Option<AppendNumber> {
         let marks = Self::marks_with_capacity(timeline, self.uncommitted.len())?;
@@ -92,8 +96,8 @@ impl LogWriter {
     fn adjust(&mut self, timeline: &Timeline, is_gap: bool) {
         let Some(marks) = timeline.marks.get() else { return };
         if is_gap {
-            // Start afresh after a gap in the indexes. The earlier marks are from another term, or
-            // from before a pause in recording.
+            // Start afresh after a gap in the indexes. The appends and commits recorded so far are
+            // from another term, or from before a pause in recording.
             self.uncommitted = Queue::default();
             timeline.first_append.store(marks.appends.next_number(), Relaxed);
             timeline.first_commit.store(marks.commits.next_number(), Relaxed);
@@ -103,7 +107,7 @@ impl LogWriter {
         }
     }
 
-    /// Called when the log goes on with entries that are not marked.
+    /// Called when the node appends entries that the timeline does not record, as a follower does.
     #[inline]
     pub fn on_following(&mut self) {
         self.next_index = None;
@@ -118,7 +122,8 @@ impl LogWriter {
         });
     }
 
-    /// Returns `true` if a commit of `index` would include marked entries.
+    /// Returns `true` if committing `index` would commit entries whose append this leader is
+    /// timing.
     #[inline(always)]
     pub fn awaits(&self, index: u64) -> bool {
         self.uncommitted.front().is_some_and(|batch| batch.indexes.start <= index)

@@ -6,7 +6,8 @@ use std::ops::Range;
 use tachometer_engine::adapter::Ring;
 use tachometer_engine::adapter::probe::RecordSlots;
 
-/// The rings that the log's task writes, in one size.
+/// The ring buffers in which the log's task records appends and commits. They are replaced by
+/// larger ones if more than `max_pending` batches wait.
 #[derive(Debug)]
 pub(super) struct Marks {
     pub max_pending: u64,
@@ -49,14 +50,16 @@ impl Marks {
 
     pub fn grown(&self, max_pending: u64) -> Marks {
         let slots = 2 * max_pending as usize;
-        // Copy one slot more than there are appends, because the flush of the next append may
-        // already have its number.
+        // Also copy the slot of the next append. Its flush may have begun, and written to that
+        // slot, before the append itself is recorded.
         let durable = self.durable.grown(slots, self.appends.next_number() + 1);
         let (appends, commits) = (self.appends.grown(slots), self.commits.grown(slots));
         Marks { max_pending, appends, durable, commits }
     }
 
-    /// Returns a write that was proposed when `append` began, and committed and applied at `step`.
+    /// Returns the moments of a write in the append with this number. It is taken to be proposed at
+    /// its append, and committed and applied at `step`. Returns `None` if that append has been
+    /// overwritten.
     #[inline(always)]
     pub fn write(&self, append: u64, step: Moment) -> Option<Write> {
         // Read `appends` after `durable`. If a later append has reused the slot meanwhile, the ring

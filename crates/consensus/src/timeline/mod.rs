@@ -47,12 +47,13 @@ use tachometer_engine::adapter::{Ring, prefetch};
 /// rings of a replica in `Groups` start one size smaller.
 const FIRST_PENDING: u64 = 16;
 const MOST_PENDING: u64 = 4_096;
-/// The factor between two sizes of the rings, and the number of sizes.
+/// The factor by which the ring buffers of appends and commits grow, and the number of sizes that
+/// they can have.
 const GROWTH: u64 = 4;
 const SIZES: usize = 6;
 
-/// The number of recent applies that are remembered once the other rings have grown, or a commit
-/// has been applied in parts. Before that, all rings have one length.
+/// The larger size of the ring buffer of applies. It is used once the rings of appends and commits
+/// have grown, or a commit has been applied in parts. Before that, all rings have one length.
 const APPLY_SLOTS: usize = 128;
 
 /// The value of a field that holds no number.
@@ -65,7 +66,7 @@ const NONE: u64 = u64::MAX;
 pub(crate) struct Timeline {
     pub log_writes: InProgress,
 
-    /// Runs while the node is blocked in its log. It need only run on a leader.
+    /// The total time for which the node was blocked in its log. Only a leader needs to measure it.
     pub log: BusyClock,
 
     /// The background flush that began while no other was in progress.
@@ -73,19 +74,21 @@ pub(crate) struct Timeline {
     /// The last index and the commit index of an openraft node. Only the log's task writes them.
     pub last_index: Published,
     pub commit_index: Published,
-    /// Runs while the state machine has entries to apply. It need only run on a leader.
+    /// The total time for which the state machine had entries to apply. Only a leader needs to
+    /// measure it.
     pub machine: BusyClock,
     pub applies: InProgress,
     /// The indexes of a [`Node`](crate::consensus::Node).
     pub(crate) words: Words,
     pub sampling: Sampling,
     has_led: AtomicBool,
-    /// Asks for larger rings. It is set by a client whose marks were overwritten before it read
-    /// them.
+    /// Asks the log's task to grow the ring buffers. A client's thread sets it if the records of
+    /// its write were overwritten before it read them.
     is_too_small: AtomicBool,
-    /// Whether clients report the ends of their own writes, and so read the marks.
+    /// Whether the application reports when its clients' writes end. Their threads then read the
+    /// records of appends, commits and applies.
     has_clients: AtomicBool,
-    /// The size with which the rings start.
+    /// The number of pending batches for which the ring buffers have room at first.
     first_pending: u32,
 
     pub watchdog: Watchdog,
@@ -118,7 +121,7 @@ pub(crate) struct Timeline {
 #[repr(align(64))]
 pub(crate) struct OpenWrites(pub Waiting);
 
-/// Identifies a marked append, so that it can be reported as durable.
+/// Identifies an append in the timeline, so that it can be reported as durable.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct AppendNumber(pub u64);
 
@@ -179,7 +182,7 @@ impl Timeline {
         self.binding.hand_over(series, &self.sampling, &self.recorder);
     }
 
-    /// Makes the next scan of a group's row run its collectors.
+    /// For a replica in `Groups`, makes the next scan of the groups run its collectors.
     pub fn on_changed(&self) {
         self.sampling.note_change();
     }
@@ -263,7 +266,8 @@ impl Timeline {
         Moment { at: now, log, machine, delay: self.watchdog.delay(now) }
     }
 
-    /// Returns the slot in which an append becomes durable, unless a later append has that slot.
+    /// Returns the slot that records when an append became durable, or `None` if a later append has
+    /// taken that slot over.
     #[inline(always)]
     fn durable(&self, AppendNumber(number): AppendNumber) -> Option<&Record<4>> {
         let marks = self.marks.get()?;
@@ -288,8 +292,9 @@ impl Timeline {
         }
     }
 
-    /// Called when the entries at `indexes` are applied. Returns the marked ones that were not
-    /// fully applied before, or `None` if there are none.
+    /// Called when the entries at `indexes` are applied. Returns the timings of those whose commit
+    /// the timeline has recorded, and that were not fully applied before, or `None` if there are
+    /// none.
     #[inline(always)]
     pub fn on_applied(&self, indexes: Range<u64>, now: Instant) -> Option<Applied<'_>> {
         let marks = self.marks.get()?;
@@ -312,9 +317,9 @@ impl Timeline {
         Some(Applied { timeline: self, marks, next, end, moment, append: NONE, appended, durable })
     }
 
-    /// Returns the ring in which to mark an apply that begins in the commit with the number
-    /// `commit`. It grows the ring if that commit is applied in parts, or if the other rings have
-    /// grown.
+    /// Returns the ring buffer in which to record an apply that begins in the commit with the
+    /// number `commit`. It grows the ring if that commit is applied in parts, or if the rings of
+    /// appends and commits have grown.
     #[inline(always)]
     fn applies_with_capacity(&self, marks: &Marks, commit: u64) -> Option<&Ring<6>> {
         let Some(applies) = self.applied.get() else { return self.grow_applies() };

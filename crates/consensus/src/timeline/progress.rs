@@ -22,8 +22,8 @@ use tachometer_engine::adapter::probe::Published;
 /// The value of `Words::committed` until a commit index is reported.
 pub(crate) const UNKNOWN: u64 = u64::MAX;
 
-/// What a node publishes with plain stores. The flags are relaxed, because none of them publishes
-/// other data.
+/// The indexes and flags that a node's loop publishes for its collector, each with a plain store.
+/// The flags are relaxed, because none of them publishes other data.
 #[derive(Debug, Default)]
 #[repr(C)]
 pub(crate) struct Words {
@@ -63,7 +63,7 @@ impl Words {
     }
 }
 
-/// One reading of a node's words.
+/// One reading of the indexes and the counts that a node's loop has published.
 #[derive(Default)]
 pub(crate) struct Progress {
     pub applied: u64,
@@ -95,7 +95,8 @@ fn replace<T: PartialEq + Copy>(place: &mut T, value: T) -> bool {
 }
 
 impl Progress {
-    /// Reads the words again. This allocates only for a new member.
+    /// Reads the node's indexes and its peers' counts again, and returns what has changed. This
+    /// allocates only for a new member.
     pub fn refresh(&mut self, words: &Words, members: &[(u64, Arc<Member>)]) -> Change {
         // Allocate before the first load, because any time between two loads would show as lag.
         let peers_before = self.peers.len();

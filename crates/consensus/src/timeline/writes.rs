@@ -1,5 +1,5 @@
-//! Finds the stages of a client's write in the timeline's marks, on whichever thread the write
-//! ends.
+//! Finds the stages of a client's write from the timeline's records of appends, commits and
+//! applies. This runs on whichever thread the write ends.
 
 use super::marks::Commit;
 use super::{MOST_PENDING, NONE, Timeline};
@@ -41,8 +41,8 @@ impl Timeline {
         recorder.list(&recorder.since(earliest, timing), index);
     }
 
-    /// Like [`Timeline::on_write_succeeded`], but looks for the stages only if a part is not
-    /// skipped.
+    /// The version of [`Timeline::on_write_succeeded`] for sampled timing. It looks up the write's
+    /// stages only if sampling does not skip all of its `parts`.
     #[inline(never)]
     fn on_sampled_write(
         &self,
@@ -129,8 +129,8 @@ impl Timeline {
         now: Instant,
     ) -> Timing {
         let ended = self.moment(now);
-        // Without a recorded proposal, start at the arrival. The marks may have nothing on the
-        // entry, for example if another leader appended it.
+        // Without a recorded proposal, start at the request's arrival. The timeline may have no
+        // record of the entry, for example if another leader appended it.
         let start = proposed.unwrap_or(Moment { at: arrived, ..ended });
         Timing::of(&match self.find_write(index, ended).filter(|write| write.applied.at >= arrived)
         {
@@ -164,7 +164,8 @@ impl Timeline {
         self.recorder.list(&self.recorder.since(arrived, timing), 0);
     }
 
-    /// Returns the write at `index`, as if it was proposed at its append, if its commit is marked.
+    /// Returns the moments of the write at `index`, as if it was proposed at its append. Returns
+    /// `None` if the timeline has no record of its commit.
     #[inline(always)]
     fn find_write(&self, index: u64, ended: Moment) -> Option<Write> {
         let (marks, first) = (self.marks.get()?, self.first_commit.load(Relaxed));
@@ -181,9 +182,9 @@ impl Timeline {
             self.is_too_small.store(true, Relaxed);
             return None;
         };
-        // The entry is beyond the last commit before it. If the rings have reached their largest
-        // size, its mark was dropped, and that commit's times stand in. Otherwise it is not
-        // committed.
+        // No recorded commit contains the entry. If the ring buffers have reached their largest
+        // size, its record was dropped, and the times of the commit before it stand in. Otherwise
+        // the entry is not committed.
         if index >= end && marks.max_pending < MOST_PENDING {
             return None;
         }

@@ -4,8 +4,9 @@
 use std::time::Duration;
 use tachometer_catalogue::hotstuff2::limits;
 
-/// After a slow operation, the node counts as held up for this many timeouts plus
-/// [`TIME_TO_CATCH_UP`]. Two are needed, because a view is judged only once the next has ended.
+/// After a slow write or execution, the node does not accuse other validators for this many view
+/// timeouts plus [`TIME_TO_CATCH_UP`]. Two are needed, because a view is judged only once the next
+/// has ended.
 const VIEWS_TO_JUDGE: u32 = 2;
 const TIME_TO_CATCH_UP: Duration = Duration::from_secs(1);
 
@@ -46,8 +47,8 @@ impl Default for Delays {
 }
 
 impl Delays {
-    /// Called when a view with this `timeout` begins. Returns the timeout from which the limits are
-    /// now derived.
+    /// Called when a view with this `timeout` begins. Returns the timeout from which the limits for
+    /// slow writes and executions are now derived.
     pub fn on_view(&mut self, timeout: Duration) -> Duration {
         // Only the first view after a commit may raise the timeout.
         let is_raised = timeout > self.timeout && !self.has_view_since_commit;

@@ -12,11 +12,12 @@ const VOTES_IN_A_ROW: u32 = 3;
 /// A validator counts as missing many votes once it has missed this many of its last 32.
 const MANY_VOTES: u32 = 10;
 const PROPOSALS_IN_A_ROW: u32 = 2;
-/// Between two commits, at most this many failed views can be excused by the absence of one leader.
+/// A failed view extends the deadline for the next commit if its leader may just be absent. Between
+/// two commits, at most this many views do so for one leader.
 pub(super) const EXCUSES_PER_LEADER: u32 = 6;
 const MISBEHAVIOR_MEMORY: Duration = Duration::from_secs(300);
 
-/// A set of the views that are kept, with one bit for each.
+/// A set of recent views, with one bit for each view that is still remembered.
 pub(super) type ViewSet = u128;
 
 pub(super) struct Member {
@@ -24,24 +25,26 @@ pub(super) struct Member {
     power: u64,
     /// The first view in which the validator has duties.
     pub first_view: u64,
-    /// The views with its final vote for the block, its signature in a certificate, and its vote to
-    /// skip.
+    /// The views in which the validator has cast its final vote for the block, has signed a
+    /// certificate, and has voted to skip the view.
     pub voted: ViewSet,
     pub signed: ViewSet,
     pub skipped: ViewSet,
     /// The views in which it voted in an earlier phase. Such a vote shows that it is present, but
     /// does not fulfil its duty.
     pub prevoted: ViewSet,
-    /// The number of failed views that its absence would explain, since enough views last succeeded
-    /// in a row for a commit.
+    /// The number of failed views that the validator's absence would explain. It is reset once
+    /// enough views have succeeded in a row for a commit.
     pub excuses: u32,
-    /// Whether it is this node, and commits blocks without entering their views.
+    /// Whether the validator is this node, and only syncs: it commits blocks without entering their
+    /// views.
     pub only_follows: bool,
     /// One bit for each of its last votes, set if the vote was missed, with the newest in the
     /// lowest bit. A run of misses sets at most [`VOTES_IN_A_ROW`] bits, so that the validator is
     /// cleared by its first vote after an outage.
     recent_misses: u32,
-    /// The proposals that it has missed since its last one, and since its last vote.
+    /// The proposals that the validator has missed since it last proposed. `silent_streak` counts
+    /// those since it last voted.
     proposal_streak: u32,
     silent_streak: u32,
     misbehaves_until: Duration,
@@ -192,7 +195,7 @@ impl Power {
     }
 }
 
-/// Who has answered in a view that has failed or is overdue.
+/// Selects the validators that have voted in a view that has failed or is overdue.
 #[derive(Clone, Copy)]
 pub(super) struct Responders {
     view: ViewSet,
@@ -285,7 +288,8 @@ impl Members {
         Power { part: counted.map(|it| u128::from(it.power)).sum(), total: self.total }
     }
 
-    /// Like [`power`](Self::power), but returns zero if this node is the only one that it hears.
+    /// Returns the voting power of the validators for which `is_heard` holds, or zero if that is
+    /// only this node itself.
     pub fn heard(&self, is_heard: impl Fn(&Member) -> bool) -> Power {
         let own = self.own.map(|own| &self.all[own]).filter(|own| is_heard(own));
         let power = self.power(&is_heard);
@@ -301,8 +305,9 @@ impl Members {
         responders: Option<Responders>,
         metrics: &ParticipationMetrics,
     ) {
-        // First try blaming only the validators that sent no vote at all. One that has voted for
-        // the block may not vote to skip because it is still waiting for that block.
+        // If the view lacks a quorum, first try blaming only the validators that sent no vote at
+        // all. One that has voted for the block may not vote to skip, because it is still waiting
+        // for that block.
         let any_votes = responders
             .filter(|it| it.lacks_quorum(self))
             .map(|it| Responders { is_of_skips: false, ..it });

@@ -29,7 +29,7 @@ use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_engine::{Error, Registry, Unregister as _};
 use views::Views;
 
-/// The most blocks of an epoch that a node commits after the next has begun.
+/// The most blocks of one epoch that a node is assumed to commit after the next epoch has begun.
 const TRAILING_COMMITS: u64 = 64;
 
 /// Reports what one node of a BFT chain sees. `docs/bft.md` has a complete example.
@@ -74,10 +74,15 @@ const TRAILING_COMMITS: u64 = 64;
 /// A missing signature in a certificate is not a miss. A vote to skip a view that fails is a miss
 /// only from the third failed leader in a row, because a leader can withhold its proposal.
 ///
-/// A validator is behind if it lacks more than 5 of the blocks that a visible peer had 20 s ago.
-/// One that only syncs blocks pages once it has committed five after its last view timed out. One
-/// that has just started has a minute, unless it is behind. One that keeps restarting without a
-/// commit pages too, as does one that is gone from its scrape target.
+/// This node also pages in these cases:
+///
+/// - It is behind: it lacks more than 5 of the blocks that a visible peer had 20 s ago.
+/// - It only syncs: it has committed five blocks since its last view timed out, without entering a
+///   new view.
+/// - It keeps restarting without a commit, or its series are gone from its scrape target.
+///
+/// A node that has just started has a minute for its first commit, unless it is behind or sees that
+/// the others lack a quorum.
 ///
 /// A write holds the node up if it takes over a fifth of the shortest timeout since the last
 /// commit, and over 100 ms. An execution does if it takes over half of that timeout, and over
@@ -99,7 +104,8 @@ pub struct Validator {
     restart_height: Option<u64>,
     /// When the first of the consecutive failed views timed out.
     failing_since: Option<Duration>,
-    /// The numbers of appends and applies, which stand in for the indexes of a log.
+    /// The numbers of appends and applies so far. They are passed to `node` as log indexes, which a
+    /// validator does not have.
     appends: u64,
     applies: u64,
     has_logged_position: bool,
@@ -417,8 +423,9 @@ impl Validator {
         self.members.is_held_up = self.delays.is_held_up(now);
         self.views.judge_due(now, &mut self.members);
         let responders = self.views.overdue_responders(now, &self.members);
-        // End the allowance for the start if the others are seen to wait for a quorum. View 1 does
-        // not count, because the validators of a new chain wait for each other in it.
+        // A node that has just started has a minute for its first commit. End that early if the
+        // others are seen to wait for a quorum. View 1 does not count, because the validators of a
+        // new chain wait for each other in it.
         if self.views.current() > Some(1)
             && responders.is_some_and(|it| it.is_of_skips && it.lacks_quorum(&self.members))
         {

@@ -19,10 +19,11 @@ const SHORTEST_HALT: Duration = Duration::from_secs(7);
 const STARTUP: Duration = Duration::from_secs(60);
 /// The time that a view change may take.
 const VIEW_CHANGE: Duration = Duration::from_secs(3);
-/// The successful views in a row that a commit may need.
+/// The most successful views in a row that a protocol may need before it commits a block.
 const PIPELINE: u32 = 4;
-/// The number of failed views that can be excused between two commits. A view in which no quorum
-/// was seen uses up several excuses, because a node that is cut off sees such views too.
+/// The most failed views that can extend the deadline for a commit. A view in which no quorum was
+/// seen counts as [`EXCUSES_WITHOUT_QUORUM`] views, because a node that is cut off sees such views
+/// too.
 const EXCUSES: u32 = 16;
 const EXCUSES_WITHOUT_QUORUM: u32 = 4;
 
@@ -55,12 +56,13 @@ pub(super) struct Progress {
     shared: Arc<Shared>,
     /// A copy of `Shared::started`, which spares each hook a cache miss.
     started: Stamp,
-    /// `None` while the chain is idle.
+    /// When the next commit is overdue, or `None` while the chain is idle.
     deadline: Option<Duration>,
     /// When the current view began, and how long it may take.
     view_began_at: Duration,
     allowance: Duration,
-    /// The successful views in a row, and the excuses used, since the last commit.
+    /// The successful views in a row since the last commit. `excuses` counts the failed views that
+    /// have been allowed to extend the deadline.
     successes: u32,
     excuses: u32,
     is_explained: bool,
@@ -140,8 +142,8 @@ impl Progress {
         members.set_only_follows(false);
         self.allowance = timeout.saturating_add(VIEW_CHANGE);
         let Some(deadline) = self.deadline else { return self.restart(now, members) };
-        // Call `explains` even during a halt, because its counts of failures show who causes the
-        // halt.
+        // Call `explains` even if the deadline has passed. It counts the failed views of each
+        // leader, which show who causes the halt.
         self.is_explained &= self.explains(failure, members) && now <= deadline;
         if self.is_explained {
             self.set_deadline(Some(deadline.max(now.saturating_add(self.allowance))));

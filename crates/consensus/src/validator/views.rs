@@ -19,8 +19,8 @@ const KEPT_PAST: u64 = KEPT * 3 / 4;
 /// How long a vote may take after its view has ended or failed.
 const LATENESS: Duration = Duration::from_secs(1);
 
-/// Under up to this many failed leaders in a row, a vote to skip is not a miss. Their proposals may
-/// have reached only some validators.
+/// A validator that votes to skip a failed view has not missed its vote, as long as no more than
+/// this many leaders in a row have failed. Their proposals may have reached only some validators.
 const WITHHOLDING_LEADERS: u32 = 2;
 
 #[derive(Clone, Copy, Default)]
@@ -29,7 +29,7 @@ pub(super) struct View {
     pub has_proposal: bool,
     pub began_at: Duration,
     pub failed_at: Option<Duration>,
-    /// `None` unless this node has entered and left it.
+    /// When this node left the view. It is `None` unless the node has both entered and left it.
     ended_at: Option<Duration>,
     is_certified: bool,
     /// Whether this node has committed a block while it was in this view.
@@ -53,7 +53,7 @@ pub(super) struct Failure {
 
 pub(super) struct Views {
     ring: Box<[View]>,
-    /// The oldest view that has not been judged.
+    /// The oldest view for which it has not yet been decided who missed a vote or a proposal.
     first: u64,
     current: Option<u64>,
     timeout: Duration,
@@ -151,7 +151,7 @@ impl Views {
         }
     }
 
-    /// Forgets all views without judging them.
+    /// Forgets all views, without counting any vote or proposal in them as missed.
     pub fn clear(&mut self, members: &mut Members) {
         self.ring.fill(View::default());
         (self.current, self.last_certified, self.last_heard) = (None, None, None);
@@ -239,7 +239,8 @@ impl Views {
             .then(|| Responders::new(self.bit(current), members))
     }
 
-    /// Judges the views whose late votes are in, and whose successors have ended.
+    /// Counts the missed votes and proposals of each view that is over: its late votes have had
+    /// time to arrive, and the view after it has ended too.
     pub fn judge_due(&mut self, now: Duration, members: &mut Members) {
         while Some(self.first.saturating_add(1)) < self.current
             && self.ring[slot(self.first)].ended_at.is_none_or(|at| at + LATENESS <= now)

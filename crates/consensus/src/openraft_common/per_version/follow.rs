@@ -47,7 +47,7 @@ pub(super) fn update_gauges_from<C: RaftTypeConfig, K: Contents<C>>(
         // Relaxed: the value guards no other data.
         has_sent() | (seen_appends.swap(appends, Relaxed) != appends)
     };
-    // Discard the first result, because it may reflect what the node did long ago.
+    // Discard the first result of `has_run`, because it may reflect what the node did long ago.
     has_run();
     let has_run: Arc<dyn Updater> = Arc::new(has_run);
     let for_any_thread = MaybeSend(&has_run).for_any_thread();

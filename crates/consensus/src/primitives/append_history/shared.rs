@@ -10,7 +10,8 @@ use tachometer_engine::Stamp;
 use tachometer_engine::adapter::Ring;
 use tachometer_support::sync::{Mutex, MutexGuard};
 
-/// The least time between two records in `spaced`, which then covers a second.
+/// The least time between two appends that are recorded in the ring `spaced`. With this spacing,
+/// the ring covers a second.
 const SPACING_NS: u64 = 16_000_000;
 
 /// An [`AppendHistory`] with one appending task.

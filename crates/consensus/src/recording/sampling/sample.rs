@@ -1,5 +1,5 @@
-//! What the windows of one interval have seen: the stages, and the values in eight buckets for each
-//! power of two.
+//! The operations that were seen in the sampling windows of one interval: their stages, and their
+//! values in eight buckets for each power of two.
 
 use crate::primitives::sync::Published;
 use crate::primitives::tally::Tally;
@@ -10,12 +10,13 @@ use tachometer_engine::{Counter, Group, Histogram};
 
 const BUCKETS: usize = Buckets::of(STALL_NS) + 1;
 
-/// The limit is at least this many buckets, or about a fifth, above the 98th percentile. It also
-/// rises by at most this many in each interval, because one window can catch all the writes that
-/// waited for a stall.
+/// The limit below which operations may be skipped is at least this many buckets, or about a fifth,
+/// above the 98th percentile. It also rises by at most this many in each interval, because one
+/// sampling window can catch all the writes that waited for a stall.
 const MARGIN: usize = 2;
 
-/// The limit is at most this multiple of the median, or [`HARMLESS_NS`] if that is higher.
+/// The limit below which operations may be skipped is at most this multiple of the median, or
+/// [`HARMLESS_NS`] if that is higher.
 const MEDIANS: u64 = 4;
 const HARMLESS_NS: u64 = MS;
 
@@ -29,7 +30,8 @@ fn scale(value: u64, part: u64, whole: u64) -> u64 {
 #[derive(Debug, Default)]
 pub(super) struct Sample {
     last_window: Published,
-    /// The number of windows with operations. Threads that race can count one twice.
+    /// The number of sampling windows in which an operation ended. Threads that race can count one
+    /// twice.
     windows: Tally,
     /// The count of each bucket. The collector allocates them once the rate is high.
     buckets: OnceLock<Box<[Tally]>>,
@@ -82,14 +84,15 @@ impl Sample {
     }
 }
 
-/// The series of a kind, and what the collector remembers about it.
+/// The series into which the skipped operations of one kind are recorded, and what the collector
+/// remembers about that kind.
 #[derive(Debug)]
 pub(super) struct Target {
     pub histogram: Histogram,
-    /// The counters whose sum is that of the histogram.
+    /// The counters of the time in each stage. Together they equal the histogram's sum.
     pub stages: Vec<Counter>,
-    /// The sample from which the last limit was derived. Its stages are used if the current windows
-    /// have caught none.
+    /// The sample from which the last limit for skipping was derived. Its stages are used to divide
+    /// the skipped time if the current sample has none.
     pub earlier: Distribution,
 }
 
@@ -119,9 +122,9 @@ impl Distribution {
         self.ranks(u64::MAX).find(|(_, rank)| *rank > wanted).map(|(value, _)| value)
     }
 
-    /// Returns the next limit, given the `current` one, which is 0 if nothing is skipped. Returns
-    /// `None` if the sample has no value below the current limit, or below [`STALL_NS`] if there is
-    /// none.
+    /// Returns the value below which operations may be skipped in the next interval. `current` is
+    /// that limit now, or 0 if nothing is skipped. Returns `None` if the sample has no value below
+    /// `current`, or below [`STALL_NS`] if that is 0.
     pub fn limit(&self, current: u64) -> Option<u64> {
         // Lower the limit by at most one bucket, because a sample seldom includes the highest
         // ordinary values.
@@ -134,7 +137,8 @@ impl Distribution {
         (self.count_below(current) > 0).then(|| Buckets::least_value(bucket).min(STALL_NS))
     }
 
-    /// Adds `sum` to the stages of `target`, in the proportions that the windows have seen.
+    /// Divides `sum`, the total time of the skipped operations, among the stage counters of
+    /// `target`, in the proportions of this sample.
     pub fn divide(&self, sum: u64, target: &Target, group: &Group) {
         // Fall back on the earlier stages if this sample has none, as when it was read during its
         // first operation.

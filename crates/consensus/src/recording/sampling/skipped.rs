@@ -1,5 +1,5 @@
-//! Counts the skipped operations by their value, so that a burst between two windows keeps its
-//! weight.
+//! Counts the operations that sampled timing skips, by their value. A burst that falls between two
+//! sampling windows therefore keeps its weight in the histogram.
 //!
 //! There are 16 buckets for each power of two. The middle of one is within 3.2 % of all its values.
 

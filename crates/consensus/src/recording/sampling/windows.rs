@@ -10,13 +10,13 @@ use std::time::Duration;
 
 const LONGEST_SLOT: Duration = Duration::from_millis(1);
 
-/// The number of windows with operations that the spacing aims for in each second. The operations
-/// in one window resemble each other, so the accuracy depends on the number of windows, and not of
-/// operations.
+/// The sampling windows are spaced so that about this many in each second contain operations. The
+/// operations in one window resemble each other, so the accuracy depends on the number of windows,
+/// and not of operations.
 const WINDOWS_PER_SECOND: u64 = 32;
 
-/// The bounds of the spacing: one slot in 8 to 32 is a window. Skipping fewer slots does not pay,
-/// and skipping more saves little.
+/// The bounds on how rare sampling windows are: one time slot in 8 to 32 is a window. Skipping
+/// fewer slots does not pay, and skipping more saves little.
 const MIN_ONE_IN: u64 = 8;
 const MAX_ONE_IN: u64 = 32;
 
@@ -29,7 +29,7 @@ fn mix(value: u64) -> u64 {
 
 #[derive(Debug, Default)]
 pub(super) struct Windows {
-    /// The binary logarithm of a slot's ticks.
+    /// The length of a time slot, as the binary logarithm of its clock ticks.
     slot_bits: Published,
     one_in: Published,
 }
@@ -52,8 +52,9 @@ impl Windows {
         Instant(next << bits)
     }
 
-    /// Returns the spacing that suits an interval in which this many `windows` had operations, or
-    /// `None` if the rate is too low.
+    /// Returns N such that one time slot in N should be a sampling window, given that this many
+    /// `windows` had operations in `interval_ns`. Returns `None` if operations are too rare to
+    /// sample.
     pub fn spacing_for(&self, windows: u64, interval_ns: u64) -> Option<u64> {
         let one_in =
             windows * self.one_in.get() / (interval_ns / (1_000 * MS / WINDOWS_PER_SECOND));
