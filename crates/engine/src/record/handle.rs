@@ -7,7 +7,7 @@
 
 use super::ignored::Setter;
 use super::metadata::Metadata;
-use super::target::{Change, Record};
+use super::target::{Change, IfMissing, Target};
 use crate::options::Options;
 use crate::registry::allocation::Place;
 use crate::registry::{Registry, SlotGuard};
@@ -217,21 +217,21 @@ pub(crate) fn discard_route(kind: Kind) -> Route {
     Route::new(if kind == Kind::Histogram { DISCARD_SLOT } else { SINK }, 0).into_sink()
 }
 
-/// Updates the series of `handle`, whose reference type is `R`. The fast path tries `route`, which
-/// it rejects unless the handle is ready.
+/// Updates the series of `handle`. The fast path tries `route`, which it rejects unless the handle
+/// is ready.
 #[inline(always)]
-pub(crate) fn update_handle<R: Record + From<H>, H>(handle: H, route: u32, change: impl Change) {
+pub(crate) fn update_handle(handle: impl Target, route: u32, change: impl Change) {
     #[cold]
     #[inline(never)]
-    fn update_slowly<R: Record + From<H>, H>(handle: H, change: impl Change) {
-        R::from(handle).update(change);
+    fn update_slowly(handle: impl Target, change: impl Change) {
+        handle.with_series(IfMissing::Create, |place, _| change.apply_slowly(place));
     }
     if !change.try_apply(Place::of(route)) {
-        update_slowly::<R, H>(handle, change);
+        update_slowly(handle, change);
     }
 }
 
-/// Implements [`Target`](super::target::Target) for the handle type `$name` and for its borrowed form
+/// Implements [`Target`] for the handle type `$name` and for its borrowed form
 /// `$reference`.
 macro_rules! targets {
     ($name:ident, $reference:ident) => {
@@ -364,7 +364,7 @@ macro_rules! scalar_handle {
         impl Record for &$name {
             #[inline(always)]
             fn update(self, change: impl $crate::record::target::Change) {
-                $crate::record::handle::update_handle::<$reference<'_>, _>(self, self.raw.route().scalar(), change);
+                $crate::record::handle::update_handle(self, self.raw.route().scalar(), change);
             }
         }
 

@@ -149,7 +149,7 @@ targets!(Histogram, HistogramRef);
 impl Record for &Histogram {
     #[inline(always)]
     fn update(self, change: impl Change) {
-        update_handle::<HistogramRef<'_>, _>(self, self.raw.route().histogram(), change);
+        update_handle(self, self.raw.route().histogram(), change);
     }
 
     #[inline(always)]

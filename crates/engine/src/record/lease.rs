@@ -136,7 +136,7 @@ impl LeasedBuckets {
     /// Records `value` `n` times. Returns `false` without an effect if `lease` has ended.
     #[inline]
     pub fn record(&self, lease: &Lease, value: f64, n: u64) -> bool {
-        let change = Observation { buckets: self.buckets, value, n };
+        let change = Observation::new(self.buckets, value, n);
         if let Some(access) = FastAccess::try_enter()
             && change.try_apply_in(&access, self.place(lease.0.peek(&access)))
         {

@@ -390,7 +390,7 @@ macro_rules! timing_methods {
             let target = self.shared_target();
             match target.storage() {
                 Storage::Exact(buckets) => target.update_each(durations, |duration| {
-                    Observation { buckets, value: duration.as_secs_f64(), n: 1 }
+                    Observation::new(buckets, duration.as_secs_f64(), 1)
                 }),
                 _ => target.update_each(durations, |duration| {
                     let value = u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX);
@@ -443,7 +443,7 @@ macro_rules! exact_histogram_methods {
             let Storage::Exact(buckets) = target.storage() else {
                 return target.observe(0.0, values.len() as u64);
             };
-            target.update_each(values, |&value| Observation { buckets, value: $to_f64(value), n: 1 });
+            target.update_each(values, |&value| Observation::new(buckets, $to_f64(value), 1));
         }
 
         /// Records `value` and attaches its trace and span IDs as an [exemplar](crate::Exemplar);

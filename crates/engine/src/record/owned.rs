@@ -3,7 +3,7 @@
 use super::counter::add_slowly;
 use super::float::cells::{ExactBuckets, Observation};
 use super::histogram::HistogramRef;
-use super::target::{Change, Record, Storage, seconds, update_at};
+use super::target::{Change, Record, Storage, update_at};
 use crate::registry::SlotGuard;
 use crate::registry::allocation::Place;
 use tachometer_kernel::refs::{Slot, SlotRef};
@@ -97,14 +97,16 @@ impl Record for Borrowed {
             Storage::Hdr(scale) => {
                 HistogramRef { slot: self.place.slot, scale, handle: None }.record_nanos(nanos, n);
             }
-            Storage::Exact(buckets) => record_exactly(self.place, buckets, nanos, n),
-            Storage::Scalar => add_slowly(self.place.slot, n),
+            storage => record_exactly(self.place, storage.buckets(), nanos, n),
         }
     }
 }
 
 /// Out of line, so that it takes no registers from the other case.
 #[inline(never)]
-fn record_exactly(place: Place, buckets: &'static ExactBuckets, nanos: u64, n: u64) {
-    update_at(place, Observation { buckets, value: seconds(nanos), n });
+fn record_exactly(place: Place, buckets: Option<&'static ExactBuckets>, nanos: u64, n: u64) {
+    match buckets {
+        Some(buckets) => update_at(place, Observation::of_nanos(buckets, nanos, n)),
+        None => add_slowly(place.slot, n),
+    }
 }

@@ -30,6 +30,11 @@ pub(crate) enum Storage {
 }
 
 impl Storage {
+    #[inline(always)]
+    pub(super) fn buckets(self) -> Option<&'static ExactBuckets> {
+        if let Storage::Exact(buckets) = self { Some(buckets) } else { None }
+    }
+
     /// Returns the slot of the HDR buckets of the series at `place`, or [`NO_HDR_SLOT`].
     #[inline(always)]
     pub(super) fn hdr_slot(self, place: Place) -> u32 {
@@ -121,7 +126,7 @@ pub(crate) trait Record: Sized {
     #[inline(always)]
     fn observe(self, value: f64, n: u64) {
         match self.storage() {
-            Storage::Exact(buckets) => self.update(Observation { buckets, value, n }),
+            Storage::Exact(buckets) => self.update(Observation::new(buckets, value, n)),
             _ => count_rejected(self, n),
         }
     }
@@ -141,7 +146,7 @@ pub(crate) trait Record: Sized {
         match self.storage() {
             Storage::Hdr(scale) => update_duration(self, scale, duration, n),
             Storage::Exact(buckets) => {
-                self.update(Observation { buckets, value: duration.as_secs_f64(), n });
+                self.update(Observation::new(buckets, duration.as_secs_f64(), n));
             }
             Storage::Scalar => count_rejected(self, n),
         }
@@ -151,9 +156,7 @@ pub(crate) trait Record: Sized {
     #[inline(always)]
     fn record_nanos(self, nanos: u64, n: u64) {
         match self.storage() {
-            Storage::Exact(buckets) => {
-                self.update(Observation { buckets, value: seconds(nanos), n })
-            }
+            Storage::Exact(buckets) => self.update(Observation::of_nanos(buckets, nanos, n)),
             Storage::Hdr(scale) => update_duration(self, scale, Duration::from_nanos(nanos), n),
             Storage::Scalar => count_rejected(self, n),
         }
@@ -176,12 +179,6 @@ fn update_duration(target: impl Record, scale: DurationScale, duration: Duration
     // The offset is 1 if the histogram stores durations in a second slot.
     let (offset, value) = (scale.slot(0), scale.value(duration));
     target.update(move |slot| Update::Record { slot: slot + offset, value, n });
-}
-
-/// Converts the reading of a timer to seconds.
-#[inline(always)]
-pub(super) fn seconds(nanos: u64) -> f64 {
-    nanos as f64 / 1e9
 }
 
 /// Counts `n` updates of a float histogram that the registry has rejected.

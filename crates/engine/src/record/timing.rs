@@ -2,7 +2,7 @@
 
 use super::float::series::FloatSeries;
 use super::methods::prelude::*;
-use super::target::{Change, seconds};
+use super::target::Change;
 use super::timer::{Stopwatch, TimerTarget};
 use crate::options::Options;
 use crate::registry::SlotGuard;
@@ -148,7 +148,7 @@ impl Record for TimingRef<'_> {
         /// Out of line, so that it takes no registers from the other case.
         #[inline(never)]
         fn record_exactly(series: &FloatSeries, nanos: u64, n: u64) {
-            series.observe(seconds(nanos), n);
+            series.record_nanos(nanos, n);
         }
         match self {
             TimingRef::Nanoseconds(histogram) => histogram.record_n(nanos, n),

@@ -67,9 +67,38 @@ impl ExactBuckets {
 
 /// Records `value` `n` times in a float histogram.
 pub(crate) struct Observation {
-    pub(crate) buckets: &'static ExactBuckets,
-    pub(crate) value: f64,
-    pub(crate) n: u64,
+    buckets: &'static ExactBuckets,
+    value: f64,
+    /// `value` in the unit of the HDR histogram, if that can hold it.
+    rounded: Option<u64>,
+    n: u64,
+}
+
+impl Observation {
+    #[inline(always)]
+    pub(crate) fn new(buckets: &'static ExactBuckets, value: f64, n: u64) -> Observation {
+        Observation { buckets, value, rounded: round(value * buckets.scale), n }
+    }
+
+    /// Records the reading of a timer, in seconds.
+    #[inline(always)]
+    pub(crate) fn of_nanos(buckets: &'static ExactBuckets, nanos: u64, n: u64) -> Observation {
+        const NANOS_PER_SECOND: f64 = 1e9;
+        let value = nanos as f64 / NANOS_PER_SECOND;
+        // The HDR histogram normally stores nanoseconds, so it need not wait for the division.
+        if buckets.scale == NANOS_PER_SECOND && i64::try_from(nanos).is_ok() {
+            return Observation { buckets, value, rounded: Some(nanos), n };
+        }
+        Observation::new(buckets, value, n)
+    }
+
+    /// Returns the offset of the value's bucket from the first slot, and the value for the HDR
+    /// histogram at `place`.
+    #[inline(always)]
+    fn offset_and_rounded(&self, place: Place) -> (u16, Option<u64>) {
+        let rounded = self.rounded.filter(|_| place.hdr_slot != NO_HDR_SLOT);
+        (bucket_offset(&self.buckets.bounds, self.value), rounded)
+    }
 }
 
 impl Change for Observation {
@@ -77,26 +106,25 @@ impl Change for Observation {
     fn write(&self, place: Place, write: &dyn Fn(Update)) {
         // An infinite value times zero would make the sum NaN.
         if self.n > 0 {
-            let Observation { buckets, value, n } = *self;
+            let Observation { buckets, value, n, .. } = *self;
             buckets.cells(place).updates(&buckets.bounds, value, n).for_each(write);
         }
     }
 
     #[inline(always)]
     fn try_apply_in(&self, access: &FastAccess, place: Place) -> bool {
-        let Observation { buckets, value, n } = *self;
-        let hdr = buckets.cells(place).to_hdr_value(value).map(|value| (place.hdr_slot, value));
-        // See `BucketCells::try_observe` for the offset.
-        let offset = (buckets.bounds.bucket(value) + 1) as u16;
-        n > 0 && access.try_observe(place.slot, offset, value, n, hdr)
+        let (offset, rounded) = self.offset_and_rounded(place);
+        let hdr = rounded.map(|rounded| (place.hdr_slot, rounded));
+        self.n > 0 && access.try_observe(place.slot, offset, self.value, self.n, hdr)
     }
 
     #[inline(always)]
     fn try_apply(&self, place: Place) -> bool {
-        if self.n == 1 {
-            return self.buckets.cells(place).try_observe(&self.buckets.bounds, self.value);
+        if self.n != 1 {
+            return FastAccess::try_enter().is_some_and(|access| self.try_apply_in(&access, place));
         }
-        FastAccess::try_enter().is_some_and(|access| self.try_apply_in(&access, place))
+        let (offset, rounded) = self.offset_and_rounded(place);
+        self.buckets.cells(place).try_add(offset, self.value, rounded)
     }
 }
 
@@ -131,10 +159,12 @@ impl BucketCells {
     /// the caller must apply the [updates](Self::updates).
     #[inline(always)]
     pub(crate) fn try_observe(self, bounds: &Bounds, value: f64) -> bool {
-        // The cast is lossless, because a histogram with too many buckets for a `u16` is never
-        // given slots. The first cell is the sum, so the buckets start at offset 1.
-        let offset = (bounds.bucket(value) + 1) as u16;
-        match self.to_hdr_value(value) {
+        self.try_add(bucket_offset(bounds, value), value, self.to_hdr_value(value))
+    }
+
+    #[inline(always)]
+    fn try_add(self, offset: u16, value: f64, rounded: Option<u64>) -> bool {
+        match rounded {
             Some(rounded) => try_observe_with_hdr(self.slot, offset, value, self.hdr_slot, rounded),
             None => try_observe(self.slot, offset, value),
         }
@@ -214,19 +244,32 @@ impl BucketCells {
         if self.hdr_slot == NO_HDR_SLOT {
             return None;
         }
-        let exact = value * self.scale;
-        // The allowed relative error is 1/512. Rounding changes a value by at most 0.5, so values
-        // of at least 2⁸ are always accurate enough. They are rounded in integers, because each
-        // float constant would be another cache line to load.
-        let bits = exact.to_bits();
-        // The sign bit makes the exponent of a negative value too large.
-        let exponent = (bits >> 52).wrapping_sub(1023);
-        if !(8..63).contains(&exponent) {
-            return round_small(exact);
-        }
-        let doubled = (bits << 11 | 1 << 63) >> (62 - exponent);
-        Some(doubled.div_ceil(2))
+        round(value * self.scale)
     }
+}
+
+/// Returns the distance from the slot of the sum to that of the bucket of `value`.
+#[inline(always)]
+fn bucket_offset(bounds: &Bounds, value: f64) -> u16 {
+    // The cast is lossless, because a histogram with too many buckets for a `u16` is never given
+    // slots.
+    (bounds.bucket(value) + 1) as u16
+}
+
+/// Rounds `exact` for an HDR histogram; see [`BucketCells::to_hdr_value`].
+#[inline(always)]
+fn round(exact: f64) -> Option<u64> {
+    // The allowed relative error is 1/512. Rounding changes a value by at most 0.5, so values
+    // of at least 2⁸ are always accurate enough. They are rounded in integers, because each
+    // float constant would be another cache line to load.
+    let bits = exact.to_bits();
+    // The sign bit makes the exponent of a negative value too large.
+    let exponent = (bits >> 52).wrapping_sub(1023);
+    if !(8..63).contains(&exponent) {
+        return round_small(exact);
+    }
+    let doubled = (bits << 11 | 1 << 63) >> (62 - exponent);
+    Some(doubled.div_ceil(2))
 }
 
 /// Rounds `exact`, if it is less than 2⁸ and changes by at most 0.2 %.
