@@ -215,6 +215,31 @@ fn keep_loaded(code: *const libc::c_void) {
     let _ = code;
 }
 
+/// Prevents `dlclose` from unloading the shared library that contains `item`, if this crate is in
+/// another library or in the main program, and so could outlive it. This needs glibc.
+pub fn keep_plugin_loaded<T>(item: &'static T) {
+    keep_other_library_loaded(std::ptr::from_ref(item).cast());
+}
+
+#[inline(never)]
+fn keep_other_library_loaded(item: *const ()) {
+    #[cfg(all(
+        target_os = "linux",
+        target_env = "gnu",
+        not(target_feature = "crt-static"),
+        not(miri)
+    ))]
+    // SAFETY: `dladdr` only compares the address, and writes only to the structure.
+    unsafe {
+        let [mut plugin, mut own]: [libc::Dl_info; 2] = std::mem::zeroed();
+        libc::dladdr((&raw const EXIT_HOOK).cast(), &mut own);
+        if libc::dladdr(item.cast(), &mut plugin) != 0 && plugin.dli_fbase != own.dli_fbase {
+            keep_loaded(item.cast());
+        }
+    }
+    let _ = item;
+}
+
 /// Like the Unix version, but calls `hook` from the destructor of a thread-local.
 #[cfg(any(miri, not(unix)))]
 pub(crate) fn on_exit(hook: fn(usize), token: usize) -> bool {

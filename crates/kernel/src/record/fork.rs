@@ -8,6 +8,7 @@ use crate::platform;
 use crate::shared::SectionKind;
 use crate::slot_set::INHERITED_GAUGES;
 use crate::storage::layout::STATE;
+use crate::sync::forking::run_around_forks;
 use std::cell::Cell;
 use std::mem::ManuallyDrop;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -24,6 +25,9 @@ thread_local! {
 /// Lets a forked child keep the value of the gauge in `slot`. Call this right after allocating the
 /// slot.
 pub fn keep_across_forks(slot: usize) {
+    // Saving the gauges allocates. The handlers of this module may run while the allocator is
+    // locked, because a thread's first update installs them and must not start the allocator.
+    run_around_forks(save_gauges, free_saved_gauges);
     INHERITED_GAUGES.set(slot, true);
 }
 
@@ -39,26 +43,31 @@ fn replace_gauges(gauges: Vec<(usize, u64)>) -> Vec<(usize, u64)> {
 pub(super) fn install_handlers() {
     static IS_INSTALLED: AtomicBool = AtomicBool::new(cfg!(tachometer_loom));
     if !IS_INSTALLED.load(Ordering::Acquire) {
-        platform::thread::on_fork(before_fork, after_fork_in_parent, after_fork_in_child);
+        platform::thread::on_fork(before_fork, nothing, after_fork_in_child);
         IS_INSTALLED.store(true, Ordering::Release);
     }
 }
 
-/// Saves what the child keeps: the inherited gauges, and the state of this thread's buffer.
-extern "C" fn before_fork() {
+extern "C" fn nothing() {}
+
+/// Saves the gauges that the child inherits.
+fn save_gauges() {
     if let Some(shared) = domain().shared() {
         let gauges = INHERITED_GAUGES
             .members_below(shared.arena.committed_scalars())
             .map(|slot| (slot, shared.gauge(slot)));
         replace_gauges(gauges.collect());
     }
-    let active = LOCAL.with(|local| local.active());
-    STATE_AT_FORK.set(active.map_or(0, |active| active.buffer.load(STATE)));
 }
 
-/// Frees the saved gauges.
-extern "C" fn after_fork_in_parent() {
+fn free_saved_gauges() {
     replace_gauges(Vec::new());
+}
+
+/// Saves the state of this thread's buffer.
+extern "C" fn before_fork() {
+    let active = LOCAL.with(|local| local.active());
+    STATE_AT_FORK.set(active.map_or(0, |active| active.buffer.load(STATE)));
 }
 
 /// Discards all recorded data, restores the inherited gauges, and reopens the groups that the

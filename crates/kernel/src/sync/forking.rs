@@ -8,7 +8,7 @@ use super::fork_gate::Gate;
 use super::fork_lock::ForkLock;
 use std::cell::Cell;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 
 #[cfg(not(tachometer_loom))]
 static GATE: Gate = Gate::new();
@@ -20,6 +20,8 @@ static TRANSITIONS: AtomicUsize = AtomicUsize::new(0);
 static HAS_TIMED_OUT: AtomicBool = AtomicBool::new(false);
 /// The arguments of [`reset_in_children`].
 static RESETS: ForkLock<Vec<Weak<dyn ResetInChild>>> = ForkLock::new(Vec::new());
+/// The arguments of [`run_around_forks`].
+static AROUND_FORKS: OnceLock<[fn(); 2]> = OnceLock::new();
 
 thread_local! {
     /// The number of calls of [`enter`] or of the handler before a fork that have not been undone.
@@ -44,6 +46,14 @@ pub fn reset_in_children(state: &Arc<impl ResetInChild>) {
     }
     let state = Arc::downgrade(state);
     resets.push(state);
+}
+
+/// Calls `before` ahead of each fork, and `in_parent` after it. Both may allocate. All calls must
+/// pass the same functions.
+pub(crate) fn run_around_forks(before: fn(), in_parent: fn()) {
+    enter();
+    AROUND_FORKS.get_or_init(|| [before, in_parent]);
+    leave();
 }
 
 /// A number that is 0 in the process that first used the engine, and higher in a forked child than
@@ -113,8 +123,10 @@ impl Drop for Transition {
 
 #[cfg(not(tachometer_loom))]
 mod handlers {
-    use super::{DEPTH, FORKS, GATE, HAS_TIMED_OUT, RESETS, TRANSITIONS};
+    use super::{AROUND_FORKS, DEPTH, FORKS, GATE, HAS_TIMED_OUT, RESETS, TRANSITIONS};
     use crate::platform;
+    use std::alloc::{GlobalAlloc as _, Layout, System};
+    use std::hint::black_box;
     use std::sync::Weak;
     use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -125,8 +137,29 @@ mod handlers {
     pub(super) fn install() {
         static IS_INSTALLED: AtomicBool = AtomicBool::new(false);
         if !IS_INSTALLED.load(Ordering::Acquire) {
+            start_allocators();
             platform::thread::on_fork(before_fork, after_fork_in_parent, after_fork_in_child);
             IS_INSTALLED.store(true, Ordering::Release);
+        }
+    }
+
+    /// Makes Rust's and C's allocators install their own fork handlers, if they have not yet.
+    ///
+    /// The handlers that were installed last run first before a fork. An allocator such as jemalloc
+    /// installs its handlers at its first allocation, and they lock it until the fork is over. If
+    /// they ran before ours, the fork would wait for ever for a busy thread that allocates.
+    ///
+    /// The calling thread is busy, so an allocator that records a metric does not come back here.
+    #[cold]
+    fn start_allocators() {
+        drop(black_box(Box::new(0_u8)));
+        let layout = Layout::new::<u8>();
+        // SAFETY: the layout is not empty, and the block is freed with the same layout.
+        unsafe {
+            let block = black_box(System.alloc(layout));
+            if !block.is_null() {
+                System.dealloc(block, layout);
+            }
         }
     }
 
@@ -136,6 +169,9 @@ mod handlers {
         if DEPTH.replace(DEPTH.get() + 1) == 0 {
             GATE.close();
             wait_for_transitions();
+        }
+        if let Some([before, _]) = AROUND_FORKS.get() {
+            before();
         }
     }
 
@@ -153,6 +189,9 @@ mod handlers {
     }
 
     extern "C" fn after_fork_in_parent() {
+        if let Some([_, in_parent]) = AROUND_FORKS.get() {
+            in_parent();
+        }
         if DEPTH.get() == 1 {
             GATE.open();
         }
