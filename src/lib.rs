@@ -52,7 +52,7 @@
 //! | Purpose | Items |
 //! |---|---|
 //! | More types of metric | [`PeakGauge`], [`StateSet`], [`Summary`], [`FloatCounter`], [`FloatHistogram`] |
-//! | Options of a metric | [`MetricBuilder`], [`Unit`], [`Buckets`], [`exponential_buckets`], [`linear_buckets`], [`Precision`], [`Combine`], [`SummarySettings`] |
+//! | Options of a metric | [`MetricBuilder`], [`Unit`], [`Buckets`], [`exponential_buckets`], [`linear_buckets`], [`powf_buckets`], [`Precision`], [`Combine`], [`SummarySettings`] |
 //! | Labels | [`Labels`](trait@Labels), [`LookupOf`] |
 //! | Labels that need no hashing | [`labels!`], [`EnumFamily`], [`LabelEnum`], [`EnumLabels`] |
 //! | Borrowed handles | [`CounterRef`], [`UpDownCounterRef`], [`GaugeRef`], [`HistogramRef`] |
@@ -63,7 +63,7 @@
 //! | Registries | [`RegistrySettings`], [`WeakRegistry`], [`Collector`], [`Rejected`], [`Error`] |
 //! | Settings and limits | [`EngineBuilder`], [`Peaks`], [`Worst`], [`Budget`], [`ProcessSettings`], [`barrier_mode`], [`Mode`], [`limits`] |
 //! | Contents of a snapshot | [`SeriesView`], [`Value`], [`Definition`], [`Kind`], [`HistogramSnapshot`], [`ExplicitBuckets`], [`Exemplar`], [`Delta`] |
-//! | Formats for scraping | [`TextEncoder`], [`OpenMetricsEncoder`], [`ProtobufEncoder`] |
+//! | Formats for scraping | [`TextEncoder`], [`OpenMetricsEncoder`], [`ProtobufEncoder`], [`ClientLibrary`] |
 //! | Other formats | [`OtlpEncoder`], [`Temporality`], [`StatsdEncoder`], [`GraphiteEncoder`], [`InfluxEncoder`], [`CsvEncoder`], [`Encoder`], [`Sink`], [`Datagrams`] |
 //! | Time in tests and simulations | [`ManualClock`], [`Clock`], [`Moment`], [`TimerClock`] |
 //!
@@ -71,7 +71,7 @@
 //!
 //! | Purpose | Feature | Items |
 //! |---|---|---|
-//! | Structs of metrics | `derive` | `Metrics`, `global!`, `Global`, `#[derive(Labels)]` |
+//! | Structs of metrics | `derive` | `Metrics`, `global!`, `Global`, `#[derive(Labels)]`, `SummaryFamily` |
 //! | Starting with options | `start`, `config` | `MonitorBuilder`, `start_from_file`, `StartError`, `config` |
 //! | Serving HTTP | `http` | `Listener`, `ListenerBuilder`, `serve` |
 //! | History and PromQL | `history`, `promql` | `History`, `history`, `query` |
@@ -137,7 +137,7 @@
 //!
 //! | Context | Behaviour |
 //! |---|---|
-//! | Global allocator | Every kind of handle works. If the engine allocates while it holds one of its locks, the allocator's updates may be dropped or counted in a family's overflow series. Create handles from a [`Registry`] outside the allocator. |
+//! | Global allocator | Every kind of handle works. If the engine allocates while it holds one of its locks, the allocator's updates may be dropped or counted in a family's overflow series. Create handles from a [`Registry`] outside the allocator. An allocator that has fork handlers must install them by its first allocation, as jemalloc does. |
 //! | Panic hook or thread-local destructor | Updates are counted. |
 //! | Signal handler | Updates of existing series are counted, even if the handler interrupts another update. Do not register a metric or use new label values in a handler. Call [`prepare_thread`] first: in a process with more than 32 `pthread` keys, a thread's first update can allocate. |
 //! | Locked memory (`mlockall`) or strict overcommit | Only the writable part of each reservation is locked or committed. That part grows with the number of series. [`prepare_thread`] makes enough shared storage writable for every possible histogram bucket. |
@@ -254,6 +254,9 @@ pub use monitor::{Monitor, MonitorBuilder, StartError, start, start_from_file};
 #[doc(inline)]
 pub use tachometer_alerting::health::Health;
 #[cfg(feature = "derive")]
+#[doc(hidden)]
+pub use tachometer_derive::__discard;
+#[cfg(feature = "derive")]
 #[doc(inline)]
 pub use tachometer_derive::{Labels, Metrics};
 #[cfg(feature = "derive")]
@@ -283,19 +286,20 @@ pub use tachometer_engine::{
 #[doc(inline)]
 pub use tachometer_engine::{
     FamilyOf, GaugeGuard, IntGauge, IntHistogram, Labels, LookupOf, Stopwatch, Timing,
-    exponential_buckets, linear_buckets,
+    exponential_buckets, linear_buckets, powf_buckets,
 };
 #[cfg(feature = "derive")]
 #[doc(inline)]
-pub use tachometer_engine::{Global, Metrics, global};
+pub use tachometer_engine::{Global, Metrics, SummaryFamily, global};
 #[doc(inline)]
 pub use tachometer_engine::{Operation, Operations};
 #[doc(inline)]
 pub use tachometer_engine::{SlowOperation, StageTimer, Stages};
 #[doc(inline)]
 pub use tachometer_export::{
-    CsvEncoder, Datagrams, Encoder, GraphiteEncoder, InfluxEncoder, OpenMetricsEncoder,
-    OtlpEncoder, ProtobufEncoder, Sink, StatsdEncoder, Temporality, TextEncoder,
+    ClientLibrary, CsvEncoder, Datagrams, Encoder, GraphiteEncoder, InfluxEncoder,
+    OpenMetricsEncoder, OtlpEncoder, ProtobufEncoder, Sink, StatsdEncoder, Temporality,
+    TextEncoder,
 };
 #[cfg(feature = "json")]
 #[doc(inline)]

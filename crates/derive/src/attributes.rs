@@ -40,6 +40,8 @@ pub(crate) struct Attributes {
     /// Each method call, with its dot.
     pub(crate) calls: Vec<TokenStream>,
     pub(crate) is_skipped: bool,
+    /// The value after `skip =`.
+    pub(crate) initial_value: Option<Expr>,
 }
 
 impl Attributes {
@@ -67,6 +69,10 @@ impl Attributes {
                     Item::Setting(key, value) if is_known(&key) => {
                         parsed.settings.push((key, *value));
                     }
+                    Item::Setting(key, value) if is_metric && key == "skip" => {
+                        parsed.is_skipped = true;
+                        parsed.initial_value = Some(*value);
+                    }
                     Item::Call(key, _) | Item::Flag(key) if is_known(&key) => {
                         return Err(Error::new(key.span(), format!("write `{key} = …`")));
                     }
@@ -87,6 +93,22 @@ impl Attributes {
             }
         }
         Ok(parsed)
+    }
+
+    /// Reads only `crate = …`, whatever mistakes the other items have.
+    pub(crate) fn parse_crate(attributes: &[Attribute]) -> Attributes {
+        let mut parsed = Attributes::default();
+        for attribute in attributes.iter().filter(|it| it.path().is_ident("metrics")) {
+            let items = attribute.parse_args_with(Punctuated::<Item, Token![,]>::parse_terminated);
+            for item in items.into_iter().flatten() {
+                if let Item::Setting(key, value) = item
+                    && key == "crate"
+                {
+                    parsed.settings.push((key, *value));
+                }
+            }
+        }
+        parsed
     }
 
     pub(crate) fn has_settings(&self) -> bool {
@@ -123,6 +145,22 @@ impl Attributes {
             Ok(FoundCrate::Itself) | Err(_) => format_ident!("tachometer"),
         };
         quote!(::#name)
+    }
+
+    /// Returns an item that says to write `crate = …` if [`Attributes::library`] does not resolve.
+    ///
+    /// The manifest alone cannot show that, because `extern crate` can provide the name. The item
+    /// therefore has an attribute of the library that removes it, and stays only without that.
+    pub(crate) fn library_hint(&self) -> TokenStream {
+        if self.get("crate").is_some() || crate_name("tachometer").is_ok() {
+            return TokenStream::new();
+        }
+        let message = "this package does not depend on `tachometer`; if another crate re-exports \
+                       it, write `#[metrics(crate = that_crate::tachometer)]`";
+        quote! {
+            #[::tachometer::__discard]
+            const _: () = ::core::compile_error!(#message);
+        }
     }
 }
 

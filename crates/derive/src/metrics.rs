@@ -4,11 +4,28 @@ use crate::attributes::{Attributes, check_name, doc_comment, generated_at};
 use proc_macro2::TokenStream;
 use quote::{ToTokens as _, quote, quote_spanned};
 use syn::ext::IdentExt as _;
-use syn::{Data, DataStruct, DeriveInput, Error, Expr, ExprLit, Field, Fields, Ident, Lit, Result};
+use syn::spanned::Spanned as _;
+use syn::{
+    Data, DataStruct, DeriveInput, Error, Expr, ExprLit, Field, Fields, GenericArgument, Ident,
+    Lit, LitStr, PathArguments, Result, Type,
+};
 
 const STRUCT_KEYS: &[&str] = &["prefix", "suffixes", "title", "crate"];
-const FIELD_KEYS: &[&str] =
-    &["name", "help", "unit", "buckets", "labels", "precision", "limit", "expire_after"];
+const FIELD_KEYS: &[&str] = &[
+    "name",
+    "help",
+    "unit",
+    "buckets",
+    "labels",
+    "precision",
+    "limit",
+    "expire_after",
+    "quantiles",
+    "window",
+];
+
+/// The primitive types that are usual as labels.
+const PRIMITIVES: &[&str] = &["bool", "u8", "u16", "u32", "u64", "usize", "i32", "i64"];
 
 pub(crate) fn expand(input: &DeriveInput) -> Result<TokenStream> {
     let name = &input.ident;
@@ -20,10 +37,19 @@ pub(crate) fn expand(input: &DeriveInput) -> Result<TokenStream> {
         return Err(Error::new_spanned(&input.generics, message));
     }
     let attributes = Attributes::parse(&input.attrs, STRUCT_KEYS)?;
-    let (library, prefix) = (attributes.library(), prefix(&attributes)?);
-    let private = quote!(#library::__derive);
+    let library = attributes.library();
+    let private = quote!(__private);
+    let prefix = attributes.get("prefix");
+    if let Some(prefix) = prefix.and_then(as_literal) {
+        check_name(prefix, "prefix", false)?;
+    }
 
     let (mut descriptions, mut checks) = (Vec::new(), Vec::new());
+    if let Some(prefix) = prefix {
+        checks.push(quote_spanned! {generated_at(prefix.span())=>
+            const _: () = __private::check_prefix(__STRUCT);
+        });
+    }
     let (mut initializers, mut removals) = (Vec::new(), Vec::new());
     for field in &fields.named {
         let (identifier, ty) = (field.ident.as_ref().expect("the fields are named"), &field.ty);
@@ -33,11 +59,18 @@ pub(crate) fn expand(input: &DeriveInput) -> Result<TokenStream> {
                 let message = "a skipped field takes no settings; remove them, or remove `skip`";
                 return Err(Error::new(identifier.span(), message));
             }
-            initializers.push(quote!(#identifier: <#ty as ::core::default::Default>::default()));
+            initializers.push(match &attributes.initial_value {
+                Some(value) => quote!(#identifier: #value),
+                None => quote!(#identifier: <#ty as #private::PlainField>::initial_value()),
+            });
             continue;
         }
-        let stated = attributes.name_or(identifier.unraw().to_string(), identifier.span())?;
-        check_name(&stated, "metric name", !prefix.is_empty())?;
+        // The engine checks a name that is a constant.
+        let own_name = LitStr::new(&identifier.unraw().to_string(), identifier.span());
+        if let Some(name) = attributes.get("name").map_or(Some(&own_name), as_literal) {
+            check_name(name, "metric name", prefix.is_some())?;
+        }
+        checks.extend(check_family(ty));
         checks.push(check(identifier, descriptions.len()));
         descriptions.push(describe(field, identifier, &attributes, &private)?);
         let as_field = quote!(<#ty as #private::MetricField>);
@@ -52,8 +85,12 @@ pub(crate) fn expand(input: &DeriveInput) -> Result<TokenStream> {
         Some(Expr::Lit(ExprLit { lit: Lit::Bool(flag), .. })) => flag.value,
         Some(other) => return Err(Error::new_spanned(other, "write `suffixes = false`")),
     };
+    let prefix = prefix.map_or(quote!(""), Expr::to_token_stream);
+    let import = import_trait(name, &library);
     Ok(quote! {
+        #import
         const _: () = {
+            use #library::{__derive as __private, Metrics as __Metrics, Unregister as __Unregister};
             const __STRUCT: &#private::Struct = &#private::Struct {
                 name: #struct_name,
                 help: #help,
@@ -68,7 +105,7 @@ pub(crate) fn expand(input: &DeriveInput) -> Result<TokenStream> {
             #(#checks)*
 
             #[automatically_derived]
-            impl #library::Metrics for #name {
+            impl __Metrics for #name {
                 const STRUCT: &'static #private::Struct = __STRUCT;
             }
 
@@ -84,7 +121,7 @@ pub(crate) fn expand(input: &DeriveInput) -> Result<TokenStream> {
             }
 
             #[automatically_derived]
-            impl #library::Unregister for #name {
+            impl __Unregister for #name {
                 fn unregister(&self) {
                     <Self as #private::MetricField>::unregister_all(self);
                 }
@@ -93,12 +130,55 @@ pub(crate) fn expand(input: &DeriveInput) -> Result<TokenStream> {
     })
 }
 
-/// Returns the prefix with its underscore, or an empty string.
-fn prefix(attributes: &Attributes) -> Result<String> {
-    let Some(prefix) = attributes.string("prefix")? else { return Ok(String::new()) };
-    check_name(prefix, "prefix", false)?;
-    let prefix = prefix.value();
-    Ok(if prefix.ends_with('_') { prefix } else { prefix + "_" })
+/// Returns implementations for a type that has a mistake, so that its uses cause no further errors.
+pub(crate) fn stand_in(input: &DeriveInput) -> TokenStream {
+    let (name, library) = (&input.ident, Attributes::parse_crate(&input.attrs).library());
+    let (parameters, arguments, bounds) = input.generics.split_for_impl();
+    let import = import_trait(name, &library);
+    quote! {
+        #import
+        const _: () = {
+            use #library::{__derive as __private, Metrics as __Metrics, Unregister as __Unregister};
+            const __STRUCT: &__private::Struct = &__private::Struct {
+                name: "",
+                help: "",
+                prefix: "",
+                title: "",
+                suffixes: true,
+                fields: &[],
+            };
+            impl #parameters __Metrics for #name #arguments #bounds {
+                const STRUCT: &'static __private::Struct = __STRUCT;
+            }
+            impl #parameters __private::MetricField for #name #arguments #bounds {
+                const SHAPE: __private::Shape = __private::Shape::Nested(__STRUCT);
+                fn from_handles(_: &mut __private::Handles) -> Self {
+                    ::core::unreachable!()
+                }
+                fn unregister_all(_: &Self) {}
+            }
+            impl #parameters __Unregister for #name #arguments #bounds {
+                fn unregister(&self) {}
+            }
+        };
+    }
+}
+
+/// Brings the trait's methods into the scope of a struct that has taken its name.
+fn import_trait(name: &Ident, library: &TokenStream) -> Option<TokenStream> {
+    (name == "Metrics").then(|| {
+        quote! {
+            #[allow(unused_imports)]
+            use #library::Metrics as _;
+        }
+    })
+}
+
+fn as_literal(value: &Expr) -> Option<&LitStr> {
+    match value {
+        Expr::Lit(ExprLit { lit: Lit::Str(text), .. }) => Some(text),
+        _ => None,
+    }
 }
 
 /// Returns the engine's `Field` for a field.
@@ -110,10 +190,22 @@ fn describe(
 ) -> Result<TokenStream> {
     let (ty, identifier) = (&field.ty, identifier.unraw().to_string());
     let help = attributes.get("help").map_or(doc_comment(&field.attrs), Expr::to_token_stream);
-    let name = option(attributes.string("name")?.map(|name| name.to_token_stream()));
-    let [unit, precision, limit, expire_after] = ["unit", "precision", "limit", "expire_after"]
-        .map(|key| option(attributes.get(key).map(Expr::to_token_stream)));
-    let buckets = option(attributes.get("buckets").map(|list| slice(list, quote!(f64))));
+    let [name, unit, precision, limit, expire_after, window] =
+        ["name", "unit", "precision", "limit", "expire_after", "window"]
+            .map(|key| option(attributes.get(key).map(Expr::to_token_stream)));
+    let (buckets, computed_buckets) = match attributes.get("buckets") {
+        Some(Expr::Closure(closure)) if closure.inputs.is_empty() => {
+            let body = &closure.body;
+            (None, Some(quote!(|| #private::collect_bounds(#body))))
+        }
+        Some(list) => {
+            check_bucket_arguments(list)?;
+            (Some(slice(list, quote!(f64))), None)
+        }
+        None => (None, None),
+    };
+    let [buckets, computed_buckets] = [buckets, computed_buckets].map(option);
+    let quantiles = option(attributes.get("quantiles").map(|list| slice(list, quote!(f64))));
     let labels = option(attributes.get("labels").map(|list| slice(list, quote!(&str))));
     let calls = &attributes.calls;
     let panel = option((!calls.is_empty()).then(|| quote!(|__series| __series #(#calls)*)));
@@ -126,11 +218,72 @@ fn describe(
             unit: #unit,
             labels: #labels,
             buckets: #buckets,
+            computed_buckets: #computed_buckets,
+            quantiles: #quantiles,
+            window: #window,
             precision: #precision,
             limit: #limit,
             expire_after: #expire_after,
             panel: #panel,
         }
+    })
+}
+
+/// Recognizes a function for bounds that is called as in other libraries.
+fn check_bucket_arguments(list: &Expr) -> Result<()> {
+    let list = if let Expr::Reference(reference) = list { &reference.expr } else { list };
+    let Expr::Call(call) = list else { return Ok(()) };
+    let Expr::Path(function) = &*call.func else { return Ok(()) };
+    let Some(last) = function.path.segments.last() else { return Ok(()) };
+    let arguments = Vec::from_iter(call.args.iter().map(|it| it.to_token_stream().to_string()));
+    let [start, step, count] = &arguments[..] else { return Ok(()) };
+    let powers = format!("`buckets = || powf_buckets({start}, {step}, {count})`");
+    let message = match last.ident.to_string().as_str() {
+        _ if !last.arguments.is_none() => return Ok(()),
+        "linear_buckets" => format!("write `linear_buckets::<{count}>({start}, {step})`"),
+        "exponential_buckets" => format!(
+            "write `exponential_buckets::<{count}>({start}, {step})` for the bounds of \
+             `prometheus`, or {powers} for those of `prometheus-client`"
+        ),
+        "powf_buckets" => format!("these bounds are not constants; write {powers}"),
+        _ => return Ok(()),
+    };
+    Err(Error::new_spanned(call, message))
+}
+
+/// For a field such as `Family<Counter, MyLabels>`, returns code that says to write `FamilyOf`,
+/// unless `Family` is an alias that accepts a type there. See the engine's `FamilyProbe`.
+fn check_family(ty: &Type) -> Option<TokenStream> {
+    let Type::Path(written) = ty else { return None };
+    let mut family = written.path.clone();
+    let last = family.segments.last_mut().filter(|last| last.ident == "Family")?;
+    let PathArguments::AngleBracketed(list) = std::mem::take(&mut last.arguments) else {
+        return None;
+    };
+    let GenericArgument::Type(labels) = list.args.get(1)? else { return None };
+    if let Type::Path(labels) = labels {
+        // A constant looks like a type, except for its capitals.
+        let name = labels.path.segments.last()?.ident.to_string();
+        let is_primitive = PRIMITIVES.contains(&name.as_str());
+        let is_camel_case =
+            name.starts_with(char::is_uppercase) && name.contains(char::is_lowercase);
+        if !is_primitive && !is_camel_case {
+            return None;
+        }
+    } else if !matches!(labels, Type::Tuple(_) | Type::Reference(_)) {
+        return None;
+    }
+    Some(quote_spanned! {generated_at(ty.span())=>
+        const _: fn() = || {
+            use __private::AnyFamily as _;
+            fn __field() -> #ty {
+                ::core::unreachable!()
+            }
+            let _ = |__family| {
+                let #family { .. } = __family;
+                __private::FamilyProbe(__family).check(__field);
+            };
+        };
     })
 }
 

@@ -70,7 +70,7 @@ pub use crate::peaks::{PeakGauge, Peaks};
 pub use crate::process::{ProcessSettings, barrier_mode};
 pub use crate::record::builder::MetricBuilder;
 pub use crate::record::bundle::{BundleField, Unregister};
-pub use crate::record::computed_buckets::{exponential_buckets, linear_buckets};
+pub use crate::record::computed_buckets::{exponential_buckets, linear_buckets, powf_buckets};
 pub use crate::record::counter::{Counter, CounterRef};
 pub use crate::record::family::Metric;
 pub use crate::record::family::dynamic::Family;
@@ -97,6 +97,8 @@ pub use crate::record::timer::{LookupTimer, OwnedTimer, Stopwatch, Timer};
 pub use crate::record::timing::Timing;
 pub use crate::record::updown::{UpDownCounter, UpDownCounterRef};
 pub use crate::registry::{Collector, Registry, RegistrySettings, Rejected, WeakRegistry};
+#[cfg(feature = "derive")]
+pub use crate::summary::field::SummaryFamily;
 pub use crate::summary::{Summary, SummarySettings};
 pub use crate::time::clock::Stamp;
 pub use crate::time::engine_clock::{Clock, ManualClock, Moment};

@@ -4,6 +4,8 @@
 //! [`PeakGauge`] records its values in a hidden histogram. Peaks therefore need no synchronization
 //! of their own, and add no cost to recording other metrics.
 
+#[cfg(feature = "derive")]
+mod field;
 mod gauge;
 mod histograms;
 

@@ -1,6 +1,13 @@
 //! Recording works wherever application code runs: in an allocator, a panic hook, a thread-local
 //! destructor or a signal handler.
 
+#[cfg(target_os = "linux")]
+#[path = "anywhere/early_use.rs"]
+mod early_use;
+#[cfg(all(target_os = "linux", target_env = "gnu", not(target_feature = "crt-static")))]
+#[path = "anywhere/plugin.rs"]
+mod plugin;
+
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
 use std::num::NonZeroU32;
@@ -55,6 +62,8 @@ unsafe impl GlobalAlloc for RecordingAllocator {
         if EVERY_KIND_IS_ENABLED.load(Relaxed) {
             record_in_every_kind(layout.size() as u64);
         }
+        #[cfg(target_os = "linux")]
+        early_use::enter_allocator();
         // SAFETY: the caller upholds the `GlobalAlloc` contract.
         unsafe { System.alloc(layout) }
     }

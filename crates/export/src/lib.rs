@@ -17,6 +17,7 @@
 #![warn(missing_docs)]
 
 mod cache;
+mod client_library;
 mod csv;
 pub mod escape;
 mod exemplars;
@@ -46,6 +47,7 @@ mod template;
 mod text;
 pub mod wire;
 
+pub use client_library::ClientLibrary;
 pub use csv::CsvEncoder;
 pub use graphite::GraphiteEncoder;
 pub use influx::InfluxEncoder;

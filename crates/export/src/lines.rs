@@ -157,6 +157,8 @@ pub(crate) struct LinesBuilder<'a, 'meter> {
     previous_bytes: usize,
     /// Whether a summary's `quantile` label is written like the bound of a bucket.
     pub(crate) has_canonical_quantiles: bool,
+    /// The library in whose form bounds are written.
+    pub(crate) library: Option<crate::ClientLibrary>,
     meter: &'a mut Meter<'meter>,
 }
 
@@ -171,6 +173,7 @@ impl<'a, 'meter> LinesBuilder<'a, 'meter> {
             previous_bytes: by_hash.values().map(|section| section.heap_bytes()).sum(),
             previous: by_hash,
             has_canonical_quantiles: false,
+            library: None,
             meter,
         }
     }

@@ -11,7 +11,7 @@ use super::lines::{Lines, LinesBuilder, Pattern, Sample, Value, write_rejected};
 use super::meter::Meter;
 use super::scrape::{Output, Resumable};
 use super::summaries::{Role, Summaries, Summary};
-use super::{Encoder, Sink, rejected};
+use super::{ClientLibrary, Encoder, Sink, rejected};
 use names::{HISTOGRAM_SUFFIXES, Header, Headers, UNKNOWN, totals_beside};
 use std::io;
 use std::sync::Arc;
@@ -62,6 +62,7 @@ use tachometer_support::sort;
 pub struct OpenMetricsEncoder {
     /// Whether to write `_created` lines.
     writes_created: bool,
+    library: Option<ClientLibrary>,
     lines: Arc<Lines>,
     /// The ID of the layout (set of series) that `summaries` was computed from.
     layout_id: u64,
@@ -101,6 +102,7 @@ impl OpenMetricsEncoder {
     pub fn new() -> Self {
         OpenMetricsEncoder {
             writes_created: CREATED_BY_DEFAULT.load(Ordering::Relaxed),
+            library: None,
             lines: Arc::default(),
             layout_id: 0,
             summaries: Summaries::default(),
@@ -119,6 +121,13 @@ impl OpenMetricsEncoder {
         self.writes_created = enabled;
         self.lines = Arc::default();
         self
+    }
+
+    /// Writes bounds and quantiles as `library` does, and no `_created` lines.
+    #[inline]
+    pub fn resemble(mut self, library: ClientLibrary) -> Self {
+        self.library = Some(library);
+        self.created(false)
     }
 }
 
@@ -184,7 +193,8 @@ impl OpenMetricsEncoder {
         let headers = Headers::choose(layout, &self.summaries, &self.invalid_families);
         self.rejected_header = headers.rejected;
         let mut builder = LinesBuilder::new(layout, std::mem::take(&mut self.lines), meter);
-        builder.has_canonical_quantiles = true;
+        builder.has_canonical_quantiles = self.library != Some(ClientLibrary::Prometheus);
+        builder.library = self.library;
         let mut renderer = Renderer { builder, writes_created: self.writes_created };
         for (index, (family, header)) in layout.families.iter().zip(headers.families).enumerate() {
             let Some(header) = header else { continue };
@@ -260,7 +270,7 @@ impl Renderer<'_, '_> {
         index: usize,
     ) -> io::Result<()> {
         for suffix in HISTOGRAM_SUFFIXES {
-            pattern.push_histogram_lines(&family.definition, suffix);
+            pattern.push_histogram_lines(&family.definition, suffix, self.builder.library);
         }
         self.push_created_line(&mut pattern, &family.definition.name);
         self.builder.push_family(pattern, family)?;
@@ -312,7 +322,7 @@ impl Renderer<'_, '_> {
         for suffix in HISTOGRAM_SUFFIXES {
             let header = Header::new(&format!("{}{suffix}", definition.name), UNKNOWN);
             let mut pattern = Pattern::new(header_text(definition, &header));
-            pattern.push_histogram_lines(definition, suffix);
+            pattern.push_histogram_lines(definition, suffix, self.builder.library);
             self.builder.push_family(pattern, family)?;
             if let Some(totals) = totals_beside(layout, &definition.name, suffix) {
                 self.render_scalars(Pattern::new(Vec::new()), totals, &header)?;

@@ -7,7 +7,7 @@ use super::meter::Meter;
 use super::rejected::{HELP as REJECTED_HELP, NAME as REJECTED};
 use super::scrape::{Output, Resumable};
 use super::summaries::find_sum_and_count;
-use super::{Encoder, Sink};
+use super::{ClientLibrary, Encoder, Sink};
 use std::io;
 use std::sync::Arc;
 use tachometer_engine::columns::{
@@ -37,6 +37,7 @@ use tachometer_engine::{Definition, Snapshot};
 #[derive(Debug, Default)]
 pub struct TextEncoder {
     lines: Arc<Lines>,
+    library: Option<ClientLibrary>,
 }
 
 impl TextEncoder {
@@ -46,6 +47,11 @@ impl TextEncoder {
     /// Creates an encoder.
     pub fn new() -> Self {
         TextEncoder::default()
+    }
+
+    /// Writes the bounds of buckets as `library` does.
+    pub fn resemble(self, library: ClientLibrary) -> Self {
+        TextEncoder { lines: Arc::default(), library: Some(library) }
     }
 
     /// Encodes `snapshot` and appends the result to `out`.
@@ -60,6 +66,7 @@ impl TextEncoder {
     fn update(&mut self, layout: &Layout, meter: &mut Meter<'_>) -> io::Result<()> {
         if self.lines.layout_id != layout.id {
             let mut builder = LinesBuilder::new(layout, std::mem::take(&mut self.lines), meter);
+            builder.library = self.library;
             render_all(&mut builder, layout)?;
             self.lines = builder.finish();
         }
@@ -169,7 +176,7 @@ fn render_family(
     let mut pattern = Pattern::new(header);
     if is_histogram(definition.kind) {
         for suffix in ["_bucket", "_sum", "_count"] {
-            pattern.push_histogram_lines(definition, suffix);
+            pattern.push_histogram_lines(definition, suffix, builder.library);
         }
     } else {
         pattern.push_line(&definition.name, "", Value::Scalar(definition.kind, definition.unit));

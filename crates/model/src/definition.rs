@@ -73,6 +73,9 @@ impl Buckets {
         1e-6, 2.5e-6, 5e-6, 1e-5, 2.5e-5, 5e-5, 1e-4, 2.5e-4, 5e-4, 1e-3, 2.5e-3, 5e-3, 1e-2,
         2.5e-2, 5e-2, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0,
     ];
+    /// From 5 ms to 10 s: the 11 default bounds of the crate `prometheus`.
+    pub const PROMETHEUS: &'static [f64] =
+        &[0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0];
     /// From 64 B to 1 GiB, by factors of four: 13 bounds.
     pub const SIZE: &'static [f64] = &[
         64.0,

@@ -19,7 +19,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::naming::{check_label_name, check_pattern};
 use tachometer_engine::{Error, Kind};
-use tachometer_export::Encoder;
+use tachometer_export::{ClientLibrary, Encoder};
 use tachometer_net::secret::{Credential, Secret, encode_basic_credentials};
 
 /// A builder for a [`Listener`]. Requires the `http` feature.
@@ -84,6 +84,18 @@ impl ListenerBuilder {
     /// use that flag.
     pub fn created(mut self, enabled: bool) -> Self {
         let result = self.config.formats.set_created(enabled);
+        self.keep_first_error(result)
+    }
+
+    /// Makes `/metrics` look like the response of a library that tachometer replaces, so that
+    /// Prometheus keeps storing the same series.
+    ///
+    /// Bounds are written as that library writes them, and there are no `_created` lines. A client
+    /// that asks for OpenMetrics or protobuf gets that library's format, and so no native
+    /// histograms. A later call of [`created`](Self::created) restores tachometer's own
+    /// OpenMetrics.
+    pub fn resemble(mut self, library: ClientLibrary) -> Self {
+        let result = self.config.formats.resemble(library);
         self.keep_first_error(result)
     }
 

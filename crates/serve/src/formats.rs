@@ -6,10 +6,15 @@ use tachometer_engine::Error;
 #[cfg(feature = "json")]
 use tachometer_export::JsonEncoder;
 use tachometer_export::scrape::Resumable;
-use tachometer_export::{CsvEncoder, Encoder, OpenMetricsEncoder, ProtobufEncoder, TextEncoder};
+use tachometer_export::{
+    ClientLibrary, CsvEncoder, Encoder, OpenMetricsEncoder, ProtobufEncoder, TextEncoder,
+};
 
-/// The media type of the built-in OpenMetrics format.
+// The media types of the built-in formats that Prometheus scrapes.
+const TEXT: &str = "text/plain; version=0.0.4";
 const OPENMETRICS: &str = "application/openmetrics-text; version=1.0.0";
+const PROTOBUF: &str =
+    "application/vnd.google.protobuf; proto=io.prometheus.client.MetricFamily; encoding=delimited";
 
 /// The encoder of a format.
 pub(super) enum FormatEncoder {
@@ -40,13 +45,9 @@ type NewEncoder = fn() -> FormatEncoder;
 /// Media type parameters distinguish versions. For example, `text/plain; version=0.0.4` matches a
 /// request for `text/plain`, but not a request for `text/plain; version=1.0.0`.
 const BUILT_IN: &[(&str, NewEncoder)] = &[
-    ("text/plain; version=0.0.4", || FormatEncoder::Resumable(Box::new(TextEncoder::new()))),
+    (TEXT, || FormatEncoder::Resumable(Box::new(TextEncoder::new()))),
     (OPENMETRICS, || FormatEncoder::Resumable(Box::new(OpenMetricsEncoder::new()))),
-    (
-        "application/vnd.google.protobuf; proto=io.prometheus.client.MetricFamily; \
-         encoding=delimited",
-        || FormatEncoder::BuiltIn(Box::new(ProtobufEncoder::new())),
-    ),
+    (PROTOBUF, || FormatEncoder::BuiltIn(Box::new(ProtobufEncoder::new()))),
     #[cfg(feature = "json")]
     ("application/json", || FormatEncoder::BuiltIn(Box::new(JsonEncoder::new()))),
     ("text/csv", || FormatEncoder::BuiltIn(Box::new(CsvEncoder::new()))),
@@ -101,6 +102,20 @@ impl Formats {
     pub(super) fn set_created(&mut self, enabled: bool) -> Result<(), Error> {
         let encoder = move || Box::new(OpenMetricsEncoder::new().created(enabled));
         self.add(OPENMETRICS, move || FormatEncoder::Resumable(encoder()))
+    }
+
+    /// Answers requests for the formats that Prometheus scrapes as `library` would.
+    pub(super) fn resemble(&mut self, library: ClientLibrary) -> Result<(), Error> {
+        let text = move || FormatEncoder::Resumable(Box::new(TextEncoder::new().resemble(library)));
+        let native = move || match library {
+            ClientLibrary::PrometheusClient => {
+                FormatEncoder::Resumable(Box::new(OpenMetricsEncoder::new().resemble(library)))
+            }
+            _ => text(),
+        };
+        self.add(TEXT, text)?;
+        self.add(OPENMETRICS, native)?;
+        self.add(PROTOBUF, native)
     }
 
     /// Returns the index of the format that a client with this `Accept` header prefers.

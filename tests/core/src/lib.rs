@@ -5,7 +5,7 @@
 
 pub use tachometer_catalogue as catalogue;
 #[cfg(feature = "derive")]
-pub use tachometer_derive::{Labels, Metrics};
+pub use tachometer_derive::{__discard, Labels, Metrics};
 pub use tachometer_engine::*;
 pub use tachometer_export::*;
 

@@ -49,11 +49,29 @@ impl Bundle {
 
     /// Adds a number to the title if one of `others` has the same prefix and [ID](Bundle::id), so
     /// that each gets its own rule group and its own part of the dashboard.
-    pub(crate) fn numbered_among(mut self, others: &[Arc<Bundle>]) -> Bundle {
-        let (title, mut number) = (self.title.clone(), 1);
-        while others.iter().any(|other| other.prefix == self.prefix && other.id() == self.id()) {
+    pub(crate) fn numbered_among(mut bundle: Arc<Bundle>, others: &[Arc<Bundle>]) -> Arc<Bundle> {
+        let (title, mut number) = (bundle.title.clone(), 1);
+        while others.iter().any(|other| other.prefix == bundle.prefix && other.id() == bundle.id())
+        {
             number += 1;
-            self.title = format!("{title} {number}");
+            Arc::make_mut(&mut bundle).title = format!("{title} {number}");
+        }
+        bundle
+    }
+
+    /// Whether this bundle declares the same struct as `unused`, or another version of it.
+    pub(crate) fn supersedes(&self, unused: &Bundle) -> bool {
+        let is_shared =
+            |series: &Series| self.series.iter().any(|own| own.full_name() == series.full_name());
+        self.name == unused.name
+            && self.prefix == unused.prefix
+            && (unused.series.is_empty() || unused.series.iter().any(is_shared))
+    }
+
+    #[cfg(feature = "derive")]
+    pub(crate) fn without_alerts(mut self) -> Bundle {
+        for series in &mut self.series {
+            series.remove_alerts();
         }
         self
     }

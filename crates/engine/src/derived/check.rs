@@ -4,10 +4,10 @@
 //! The generated code calls [`check`] in a constant at the position of each field, so that the
 //! compiler points there. The functions below it return the message for the first mistake.
 
-use super::description::{DynamicLabels, Field, Leaf, Shape, Struct, suffix_of};
+use super::description::{DynamicLabels, Field, Leaf, Shape, Struct, as_prefix, suffix_of};
 use super::text::{Text, is_same};
 use crate::limits::{MAX_BUCKETS, MAX_HELP_BYTES, MAX_NAME_BYTES};
-use crate::{Kind, Unit};
+use crate::{Family, Kind, Metric, Unit};
 
 /// Returns from a check with a message made of these parts.
 macro_rules! fail {
@@ -24,6 +24,8 @@ macro_rules! require {
         }
     };
 }
+
+const NAME_ADVICE: &str = "write ASCII letters, digits and `_`, and start with a letter";
 
 /// The endings of a name that claim another unit than seconds.
 const OTHER_UNITS: &[&str] = &[
@@ -52,7 +54,8 @@ pub struct Export {
     hash: u64,
     /// The hash of the name without any suffix that a histogram's samples have.
     stem_hash: u64,
-    is_histogram: bool,
+    /// Whether it is a histogram or a summary.
+    has_samples: bool,
     is_too_long: bool,
 }
 
@@ -61,12 +64,13 @@ impl Export {
         let (hash, is_too_long) = (name.hash(), name.as_bytes().len() > MAX_NAME_BYTES);
         let has_suffix = name.strip("_bucket") || name.strip("_count") || name.strip("_sum");
         let stem_hash = if has_suffix { name.hash() } else { hash };
-        Export { field, hash, stem_hash, is_histogram: is_histogram(kind), is_too_long }
+        let has_samples = is_histogram(kind) || matches!(kind, Kind::Summary);
+        Export { field, hash, stem_hash, has_samples, is_too_long }
     }
 
-    /// Whether `other` has the name of a sample of this histogram.
+    /// Whether `other` has the name of a sample of this metric.
     const fn has_sample(&self, other: &Export) -> bool {
-        self.is_histogram && !other.is_histogram && self.hash == other.stem_hash
+        self.has_samples && !other.has_samples && self.hash == other.stem_hash
     }
 }
 
@@ -90,7 +94,7 @@ pub const fn count(owner: &Struct) -> usize {
 /// Returns the names of a struct's metrics. `N` is their [`count`].
 pub const fn exports<const N: usize>(owner: &Struct) -> [Export; N] {
     let mut exports = [Export::new(0, Text::of(&[]), Kind::Gauge); N];
-    list_exports(owner, &Text::of(&[owner.prefix]), None, &mut exports, 0);
+    list_exports(owner, &as_prefix(owner.prefix), None, &mut exports, 0);
     exports
 }
 
@@ -122,6 +126,15 @@ const fn list_exports(
     len
 }
 
+/// Panics if the prefix of `owner` is not valid.
+#[track_caller]
+pub const fn check_prefix(owner: &Struct) {
+    if !owner.prefix.is_empty() && !is_name(owner.prefix.as_bytes()) {
+        let mistake = Text::of(&["`", owner.prefix, "` is not a valid prefix; ", NAME_ADVICE]);
+        panic!("{}", mistake.as_str());
+    }
+}
+
 /// Panics if the field of `owner` at `index` has a mistake.
 #[track_caller]
 pub const fn check(owner: &Struct, index: usize, exports: &[Export]) {
@@ -133,15 +146,26 @@ pub const fn check(owner: &Struct, index: usize, exports: &[Export]) {
 const fn check_field(owner: &Struct, index: usize, exports: &[Export]) -> Option<Text> {
     let field = &owner.fields[index];
     require!(check_names(owner, index, exports));
+    if let Some(name) = field.name {
+        // After a prefix, a name can start with a digit.
+        let stand_in = if owner.prefix.is_empty() { "" } else { "a" };
+        if name.is_empty() || !is_name(Text::of(&[stand_in, name]).as_bytes()) {
+            fail!("`", name, "` is not a valid metric name; ", NAME_ADVICE);
+        }
+    }
     let Shape::Metric(leaf) = &field.shape else { return check_nested(field) };
     if field.help.len() > MAX_HELP_BYTES {
         fail!("the help text is too long; write a shorter one with `#[metrics(help = \"…\")]`");
     }
-    require!(check_unit(field, leaf, field.full_name(leaf, owner, &Text::of(&[owner.prefix]))));
+    require!(check_unit(field, leaf, field.full_name(leaf, owner, &as_prefix(owner.prefix))));
     require!(check_buckets(field, leaf));
+    require!(check_summary(field, leaf));
     match &leaf.dynamic_labels {
         Some(labels) => check_labels(field, leaf, labels),
-        None if field.labels.is_some() || field.limit.is_some() || field.expire_after.is_some() => {
+        None if has_family_setting(field) && leaf.has_peaks => {
+            fail!("a `PeakGauge` cannot be in a family; register the struct in a scope instead")
+        }
+        None if has_family_setting(field) => {
             fail!("`labels`, `limit` and `expire_after` need a family; write `FamilyOf<…, …>`")
         }
         None => None,
@@ -170,7 +194,8 @@ const fn check_names(owner: &Struct, index: usize, exports: &[Export]) -> Option
                 fail!("`", this, "` exports the same name as `", that, "`", advice);
             }
             if own.has_sample(other) || other.has_sample(own) {
-                let reason = "`, because a histogram adds `_bucket`, `_count` and `_sum`";
+                let reason = "`, because a histogram adds `_bucket`, `_count` and `_sum`, and a \
+                              summary the last two";
                 fail!("`", this, "` exports the same name as `", that, reason, advice);
             }
             earlier = rest;
@@ -179,12 +204,22 @@ const fn check_names(owner: &Struct, index: usize, exports: &[Export]) -> Option
     None
 }
 
+const fn has_family_setting(field: &Field) -> bool {
+    field.labels.is_some() || field.limit.is_some() || field.expire_after.is_some()
+}
+
+const fn has_histogram_setting(field: &Field) -> bool {
+    field.buckets.is_some() || field.computed_buckets.is_some() || field.precision.is_some()
+}
+
+const fn has_summary_setting(field: &Field) -> bool {
+    field.quantiles.is_some() || field.window.is_some()
+}
+
 const fn check_nested(field: &Field) -> Option<Text> {
-    let has_family_setting =
-        field.labels.is_some() || field.limit.is_some() || field.expire_after.is_some();
-    let has_histogram_setting = field.buckets.is_some() || field.precision.is_some();
-    if has_family_setting || has_histogram_setting || field.unit.is_some() || field.panel.is_some()
-    {
+    let has_setting =
+        has_family_setting(field) || has_histogram_setting(field) || has_summary_setting(field);
+    if has_setting || field.unit.is_some() || field.panel.is_some() {
         fail!("a nested struct takes only `name`; write the other settings on its own fields");
     }
     None
@@ -209,7 +244,7 @@ const fn check_unit(field: &Field, leaf: &Leaf, mut name: Text) -> Option<Text> 
     if matches!(leaf.kind, Kind::StateSet) {
         fail!("a `StateSet` has no unit; remove `unit`");
     }
-    if matches!(leaf.kind, Kind::FloatCounter | Kind::FloatHistogram)
+    if matches!(leaf.kind, Kind::FloatCounter | Kind::FloatHistogram | Kind::Summary)
         && matches!(unit, Unit::Nanoseconds | Unit::Billionths)
     {
         fail!("a float metric takes values in the exported unit; write `Unit::Seconds`, or none");
@@ -222,7 +257,7 @@ const fn check_unit(field: &Field, leaf: &Leaf, mut name: Text) -> Option<Text> 
 }
 
 const fn check_buckets(field: &Field, leaf: &Leaf) -> Option<Text> {
-    if !is_histogram(leaf.kind) && (field.buckets.is_some() || field.precision.is_some()) {
+    if !is_histogram(leaf.kind) && has_histogram_setting(field) {
         fail!("`buckets` and `precision` need a `Timing` or another histogram");
     }
     let Some(mut bounds) = field.buckets else { return None };
@@ -245,6 +280,35 @@ const fn check_buckets(field: &Field, leaf: &Leaf) -> Option<Text> {
     None
 }
 
+const fn check_summary(field: &Field, leaf: &Leaf) -> Option<Text> {
+    if !matches!(leaf.kind, Kind::Summary) {
+        if has_summary_setting(field) {
+            fail!("`quantiles` and `window` need a `Summary` or a `SummaryFamily`");
+        }
+        return None;
+    }
+    if leaf.dynamic_labels.is_none() && (field.labels.is_some() || field.limit.is_some()) {
+        fail!("`labels` and `limit` need a family; write `SummaryFamily<…>`");
+    }
+    if field.expire_after.is_some() {
+        fail!("the series of a summary do not expire; remove `expire_after`");
+    }
+    if matches!(field.window, Some(window) if window.is_zero()) {
+        fail!("write a `window` of several engine intervals");
+    }
+    let Some(mut quantiles) = field.quantiles else { return None };
+    let mut is_valid = !quantiles.is_empty();
+    let mut previous = f64::NEG_INFINITY;
+    while let [quantile, rest @ ..] = quantiles {
+        is_valid &= *quantile > previous && matches!(*quantile, 0.0..=1.0);
+        (previous, quantiles) = (*quantile, rest);
+    }
+    if !is_valid {
+        fail!("write quantiles from 0 to 1, in ascending order");
+    }
+    None
+}
+
 const fn check_labels(field: &Field, leaf: &Leaf, labels: &DynamicLabels) -> Option<Text> {
     let names = field.label_names(leaf);
     if field.labels.is_some() && labels.names.len() > 1 {
@@ -259,11 +323,13 @@ const fn check_labels(field: &Field, leaf: &Leaf, labels: &DynamicLabels) -> Opt
     let mut index = 0;
     while index < names.len() {
         let name = names[index];
-        if !is_label_name(name.as_bytes()) {
-            let advice = "write ASCII letters, digits and `_`, and start with a letter";
-            fail!("`", name, "` is not a valid label name; ", advice);
+        if !is_name(name.as_bytes()) {
+            fail!("`", name, "` is not a valid label name; ", NAME_ADVICE);
         }
-        if is_same(name, "overflow") || is_same(name, "le") && is_histogram(leaf.kind) {
+        if is_same(name, "overflow")
+            || is_same(name, "le") && is_histogram(leaf.kind)
+            || is_same(name, "quantile") && matches!(leaf.kind, Kind::Summary)
+        {
             fail!("the label `", name, "` is reserved in this family; write another name");
         }
         let mut other = 0;
@@ -287,7 +353,8 @@ const fn check_labels(field: &Field, leaf: &Leaf, labels: &DynamicLabels) -> Opt
     None
 }
 
-const fn is_label_name(mut name: &[u8]) -> bool {
+/// Whether `name` can be that of a label or of a declared metric.
+const fn is_name(mut name: &[u8]) -> bool {
     if name.len() > MAX_NAME_BYTES || matches!(name, [] | [b'0'..=b'9', ..] | [b'_', b'_', ..]) {
         return false;
     }
@@ -296,3 +363,29 @@ const fn is_label_name(mut name: &[u8]) -> bool {
     }
     name.is_empty()
 }
+
+/// Wraps the type that is called `Family` in a field such as `Family<Counter, MyLabels>`. If that
+/// is the engine's [`Family`], the compiler prefers the inherent method, which says what to write.
+/// If it is the application's alias of another type, the method of [`AnyFamily`] accepts it.
+#[derive(Debug)]
+pub struct FamilyProbe<T>(pub T);
+
+/// No type implements this.
+#[diagnostic::on_unimplemented(
+    message = "a `Family` takes the number of its labels, not their type",
+    label = "write `FamilyOf` instead of `Family`"
+)]
+pub trait NumberOfLabels {}
+
+impl<M: Metric, const N: usize> FamilyProbe<Family<M, N>> {
+    #[allow(missing_docs)]
+    pub fn check<F: NumberOfLabels>(self, _field: F) {}
+}
+
+/// See [`FamilyProbe`].
+pub trait AnyFamily<T>: Sized {
+    /// Tells the compiler that `T` is the type of the field.
+    fn check(self, _field: fn() -> T) {}
+}
+
+impl<T> AnyFamily<T> for FamilyProbe<T> {}

@@ -5,6 +5,7 @@ use crate::declaration::{Label, Series};
 use crate::options::Encoding;
 use crate::{BundleField, Error, Kind, MetricBuilder, Precision, Unit};
 use std::any::Any;
+use std::borrow::Borrow;
 use std::time::Duration;
 
 /// A struct that derives `Metrics`. The fields are its name, its doc comment and its attributes.
@@ -13,7 +14,7 @@ use std::time::Duration;
 pub struct Struct {
     pub name: &'static str,
     pub help: &'static str,
-    /// Empty, or ends in `_`.
+    /// As it was written; see [`as_prefix`].
     pub prefix: &'static str,
     pub title: &'static str,
     pub suffixes: bool,
@@ -32,6 +33,10 @@ pub struct Field {
     pub unit: Option<Unit>,
     pub labels: Option<&'static [&'static str]>,
     pub buckets: Option<&'static [f64]>,
+    /// Returns bounds that are not constants.
+    pub computed_buckets: Option<fn() -> Vec<f64>>,
+    pub quantiles: Option<&'static [f64]>,
+    pub window: Option<Duration>,
     pub precision: Option<Precision>,
     pub limit: Option<usize>,
     pub expire_after: Option<Duration>,
@@ -51,26 +56,33 @@ pub enum Shape {
 /// The type of a field that is one metric.
 #[derive(Clone, Copy, Debug)]
 pub struct Leaf {
-    pub(super) kind: Kind,
+    pub(crate) kind: Kind,
     /// Whether its series are [`Timing`](crate::Timing)s, whose kind depends on their buckets.
-    pub(super) is_timing: bool,
-    pub(super) dynamic_labels: Option<DynamicLabels>,
-    pub(super) labels: fn(&[String]) -> Vec<Label>,
-    pub(super) register: fn(MetricBuilder<'_>) -> Result<Box<dyn Handle>, Error>,
+    pub(crate) is_timing: bool,
+    /// Whether it also exports the gauges `NAME_min` and `NAME_max`.
+    pub(crate) has_peaks: bool,
+    pub(crate) dynamic_labels: Option<DynamicLabels>,
+    pub(crate) labels: fn(&[String]) -> Vec<Label>,
+    /// Replaces the usual check before a registration. Returns whether the metric exists.
+    pub(crate) check: Option<Step<bool>>,
+    pub(crate) register: Step<Box<dyn Handle>>,
 }
+
+/// A step of the registration of a field.
+pub(crate) type Step<T> = fn(MetricBuilder<'_>, &Field) -> Result<T, Error>;
 
 /// The labels of a family that finds its series in a table.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct DynamicLabels {
-    pub(super) count: usize,
+pub(crate) struct DynamicLabels {
+    pub(crate) count: usize,
     /// The names that the type gives, if any.
-    pub(super) names: &'static [&'static str],
+    pub(crate) names: &'static [&'static str],
     /// Empty if all labels are strings.
-    pub(super) encodings: &'static [Encoding],
+    pub(crate) encodings: &'static [Encoding],
 }
 
 /// A registered field whose type is erased, so that all structs share the code that registers.
-pub(super) trait Handle: Any {
+pub(crate) trait Handle: Any {
     fn unregister(&self);
 }
 
@@ -81,13 +93,15 @@ impl<F: BundleField + 'static> Handle for F {
 }
 
 impl Leaf {
-    pub(super) const fn of<F: BundleField + 'static>() -> Leaf {
+    pub(crate) const fn of<F: BundleField + 'static>() -> Leaf {
         Leaf {
             kind: F::KIND,
             is_timing: false,
+            has_peaks: false,
             dynamic_labels: None,
             labels: F::labels,
-            register: |metric| Ok(Box::new(F::register(metric)?)),
+            check: None,
+            register: |metric, _| Ok(Box::new(F::register(metric)?)),
         }
     }
 }
@@ -102,7 +116,7 @@ impl std::fmt::Debug for Handles {
 }
 
 impl Handles {
-    pub(super) fn take<F: 'static>(&mut self) -> F {
+    pub(crate) fn take<F: 'static>(&mut self) -> F {
         let handle: Box<dyn Any> = self.0.next().expect("each field was registered");
         *handle.downcast().expect("each field was registered as its type")
     }
@@ -121,6 +135,37 @@ pub trait MetricField: Sized {
     fn from_handles(handles: &mut Handles) -> Self;
     /// Unregisters the metrics of `field`.
     fn unregister_all(field: &Self);
+}
+
+/// A type that can be a field with `#[metrics(skip)]`.
+#[diagnostic::on_unimplemented(
+    message = "`{Self}` has no `Default`",
+    label = "state the field's value with `#[metrics(skip = …)]`"
+)]
+pub trait PlainField {
+    /// Returns the default.
+    fn initial_value() -> Self;
+}
+
+#[diagnostic::do_not_recommend]
+impl<T: Default> PlainField for T {
+    fn initial_value() -> Self {
+        T::default()
+    }
+}
+
+/// Returns `stated` with an underscore at its end, unless it is empty or has one.
+pub(super) const fn as_prefix(stated: &str) -> Text {
+    let mut prefix = Text::of(&[stated]);
+    if !stated.is_empty() && !prefix.ends_with("_") {
+        prefix.push("_");
+    }
+    prefix
+}
+
+/// Collects the result of the closure in `buckets = || …`.
+pub fn collect_bounds(bounds: impl IntoIterator<Item: Borrow<f64>>) -> Vec<f64> {
+    bounds.into_iter().map(|bound| *bound.borrow()).collect()
 }
 
 impl Field {
@@ -153,7 +198,7 @@ impl Field {
     pub(super) const fn nested_prefix(&self, nested: &Struct, prefix: &Text) -> Text {
         match self.name {
             Some(stated) => Text::of(&[prefix.as_str(), stated, "_"]),
-            None => Text::of(&[prefix.as_str(), nested.prefix]),
+            None => Text::of(&[prefix.as_str(), as_prefix(nested.prefix).as_str()]),
         }
     }
 

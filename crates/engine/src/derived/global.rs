@@ -1,24 +1,31 @@
 //! Structs of metrics in a `static`, which are exported before their first use.
 //!
 //! [`global!`](crate::global) places a function in the section of the executable whose functions
-//! the loader calls before `main`. That function only links a [`Node`] into a list. An engine that
-//! starts on the global registry walks the list, and registers each struct.
+//! the loader calls before `main`. That function only links a [`Node`] into a list. It takes no
+//! lock, because that would install the fork handlers. An engine that starts on the global registry
+//! walks the list, and registers [placeholders](crate::registry::giving_way) for each unused
+//! struct.
 
-use super::metrics::{Metrics, register_or_log};
+use super::metrics::{Metrics, register_global, register_placeholders};
 use crate::{Error, Registry};
-use once_cell::race::OnceBox;
+use once_cell::race::{OnceBox, OnceRef};
 use std::fmt;
 use std::ops::Deref;
-use std::sync::{Arc, OnceLock};
-use tachometer_kernel::sync::fork_lock::ForkLock;
+use std::sync::Arc;
+use tachometer_kernel::keep_plugin_loaded;
 
 /// Declares a `static` that holds a struct of [`Metrics`](crate::Metrics) in
 /// [`Registry::global`](crate::Registry::global).
 ///
-/// The struct is registered when an engine starts on that registry, or at its first use if that is
-/// earlier. Its series are therefore exported at zero from the first snapshot. This works on Linux,
-/// Android, the BSDs, illumos, Windows and Apple's systems. Elsewhere, as on WebAssembly, the struct
-/// is registered at its first use.
+/// The struct is registered at its first use. Until then, an engine on that registry exports its
+/// series at zero, except for summaries. Those zeros give way to any other metric of the same name,
+/// and the struct's alerts are not evaluated. The zeros appear on Linux, Android, the BSDs,
+/// illumos, Windows and Apple's systems, but not on WebAssembly.
+///
+/// Using the struct does not keep the registry from being [configured](crate::Registry::configure).
+///
+/// A plugin that has such a struct, and shares this library with its host, must stay loaded. With
+/// glibc, `dlclose` therefore leaves it loaded. Elsewhere, do not unload it.
 ///
 /// ```
 /// use tachometer::{Counter, Engine, Metrics};
@@ -81,7 +88,10 @@ pub struct Global<T>(OnceBox<T>);
 impl<T: Metrics> Global<T> {
     /// Threads that race here all register the same series, so none has to wait for another.
     fn register(&self) -> Result<&T, Error> {
-        self.0.get_or_try_init(|| Ok(Box::new(T::from_handles(&mut register_or_log(T::STRUCT)?))))
+        self.0.get_or_try_init(|| {
+            let mut handles = register_global(T::STRUCT, std::ptr::from_ref(self).addr())?;
+            Ok(Box::new(T::from_handles(&mut handles)))
+        })
     }
 
     #[cold]
@@ -109,27 +119,29 @@ impl<T: fmt::Debug> fmt::Debug for Global<T> {
     }
 }
 
-/// The node that was linked last.
-static HEAD: ForkLock<Option<&'static Node>> = ForkLock::new(None);
+/// The start of the list, which only grows.
+static FIRST: OnceRef<'static, Node> = OnceRef::new();
 
 /// An entry in the list of global structs.
 #[derive(Debug)]
 pub struct Node {
     register: fn(),
-    next: OnceLock<Option<&'static Node>>,
+    next: OnceRef<'static, Node>,
 }
 
 impl Node {
-    /// Creates a node whose function registers one struct.
+    /// Creates a node whose function registers the placeholders of one struct.
     pub const fn new(register: fn()) -> Node {
-        Node { register, next: OnceLock::new() }
+        Node { register, next: OnceRef::new() }
     }
 
-    /// Adds the node to the list, unless it is already there.
+    /// Adds the node to the end of the list, unless it is already there.
     pub fn link(&'static self) {
-        let mut head = HEAD.lock();
-        if self.next.set(*head).is_ok() {
-            *head = Some(self);
+        // The list, and later the registry, refer to the library that has the struct.
+        keep_plugin_loaded(self);
+        let mut node = FIRST.get_or_init(|| self);
+        while !std::ptr::eq(node, self) {
+            node = node.next.get_or_init(|| self);
         }
     }
 
@@ -138,21 +150,22 @@ impl Node {
         Global(OnceBox::new())
     }
 
-    /// Registers `global`. Any error has been logged.
+    /// Registers the placeholders of `global`, unless it has been used.
     pub fn register<T: Metrics>(global: &Global<T>) {
-        let _ = global.register();
+        if global.0.get().is_none() {
+            register_placeholders(T::STRUCT, std::ptr::from_ref(global).addr());
+        }
     }
 }
 
-/// Registers all global structs, if `registry` is a view of the global registry.
+/// Exports all global structs, if `registry` is a view of the global registry.
 pub(crate) fn register_all(registry: &Registry) {
     if !Arc::ptr_eq(&registry.inner, &Registry::global().inner) {
         return;
     }
-    // Registering runs application code, so the lock is released first.
-    let mut next = *HEAD.lock();
+    let mut next = FIRST.get();
     while let Some(node) = next {
         (node.register)();
-        next = node.next.get().copied().flatten();
+        next = node.next.get();
     }
 }

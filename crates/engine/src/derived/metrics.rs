@@ -1,12 +1,16 @@
 //! Registers a derived struct, and declares it as a bundle.
 
-use super::description::{Field, Handle, Handles, Leaf, MetricField, Shape, Struct};
+use super::description::{Field, Handle, Handles, Leaf, MetricField, Shape, Struct, as_prefix};
 use super::text::Text;
 use crate::declaration::{Bundle, Series};
 use crate::logging::{Level, log_message};
 use crate::options::Options;
 use crate::record::timing::timing_kind;
-use crate::registry::declare_once;
+use crate::registry::configure::configured_family_limit;
+use crate::registry::early::EarlyMetric;
+use crate::registry::giving_way::GivesWay;
+use crate::registry::maxima::peak_help;
+use crate::registry::{declare_once, declare_unused};
 use crate::{Buckets, Error, Kind, MetricBuilder, Registry, Unit};
 use std::collections::BTreeSet;
 use tachometer_kernel::sync::fork_lock::ForkLock;
@@ -32,6 +36,9 @@ use tachometer_kernel::sync::fork_lock::ForkLock;
 /// assert_eq!(LogMetrics::declaration().series()[0].full_name(), "log_commits_total");
 /// # Ok::<(), tachometer::Error>(())
 /// ```
+///
+/// If your own struct is called `Metrics`, write `#[derive(tachometer::Metrics)]` instead of
+/// importing the name. In other modules, `use tachometer::Metrics as _;` provides these methods.
 #[diagnostic::on_unimplemented(note = "write `#[derive(Metrics)]` before `{Self}`")]
 pub trait Metrics: MetricField {
     #[doc(hidden)]
@@ -46,12 +53,50 @@ pub trait Metrics: MetricField {
     /// cause arises only during the call, as when storage runs out, the metrics that it had added
     /// are [unregistered](Registry::unregister), and so appear in one snapshot.
     fn register(registry: &Registry) -> Result<Self, Error> {
-        Ok(Self::from_handles(&mut register_all(Self::STRUCT, registry)?))
+        Self::register_as(registry, Self::STRUCT.prefix, |metric| metric)
+    }
+
+    /// Like [`register`](Metrics::register), but replaces the struct's prefix with `prefix`, also
+    /// in its panels and alerts, and passes each metric through `adjust`. Unless `prefix` is empty,
+    /// an underscore separates it from the names.
+    ///
+    /// ```
+    /// use tachometer::{Buckets, FloatHistogram, Metrics, Registry};
+    ///
+    /// #[derive(Metrics)]
+    /// struct MeshMetrics {
+    ///     /// Scores of peers.
+    ///     score: FloatHistogram,
+    /// }
+    ///
+    /// let bounds = vec![-10.0, 0.0, 10.0];
+    /// let registry = Registry::new();
+    /// let mesh = MeshMetrics::register_as(&registry, "gossip", |metric| match metric.name() {
+    ///     "gossip_score" => metric.buckets(Buckets::computed(&bounds)),
+    ///     _ => metric,
+    /// })?;
+    /// # Ok::<(), tachometer::Error>(())
+    /// ```
+    ///
+    /// # Errors
+    /// Returns the errors of `register`, or an error if a resulting name or setting is invalid.
+    fn register_as(
+        registry: &Registry,
+        prefix: &str,
+        adjust: impl for<'a> Fn(MetricBuilder<'a>) -> MetricBuilder<'a>,
+    ) -> Result<Self, Error> {
+        let mut handles = register_all(Self::STRUCT, registry, &as_prefix(prefix), &adjust)?;
+        Ok(Self::from_handles(&mut handles))
     }
 
     /// Returns the series, panels and alerts as data. Each nested struct is a section.
     fn declaration() -> Bundle {
-        declare(Self::STRUCT, &Text::of(&[Self::STRUCT.prefix]), "")
+        Self::declaration_as(Self::STRUCT.prefix)
+    }
+
+    /// Returns the declaration with the prefix of [`register_as`](Metrics::register_as).
+    fn declaration_as(prefix: &str) -> Bundle {
+        declare(Self::STRUCT, &as_prefix(prefix), "")
     }
 }
 
@@ -87,12 +132,19 @@ impl Entry {
     /// Returns the kind of the series, and the settings that they are registered with.
     fn settings(&self) -> (Kind, Options) {
         let Field { unit, buckets, precision, limit, expire_after, .. } = *self.field;
-        let (unit, buckets) =
-            (unit.unwrap_or(Unit::None), buckets.map_or(Buckets::Auto, Buckets::Fixed));
+        let unit = unit.unwrap_or(Unit::None);
+        let buckets = match self.field.computed_buckets {
+            Some(compute) => Buckets::computed(&compute()),
+            None => buckets.map_or(Buckets::Auto, Buckets::Fixed),
+        };
         let mut options =
             Options { unit, buckets, precision, limit, expire_after, ..Options::DEFAULT };
-        let kind = if self.leaf.is_timing { timing_kind(&mut options) } else { self.leaf.kind };
-        (kind, options)
+        (self.kind(&mut options), options)
+    }
+
+    /// Returns the kind of the series, and sets the unit that a `Timing` records in.
+    fn kind(&self, options: &mut Options) -> Kind {
+        if self.leaf.is_timing { timing_kind(options) } else { self.leaf.kind }
     }
 
     fn builder<'a>(&self, registry: &'a Registry) -> MetricBuilder<'a> {
@@ -102,13 +154,32 @@ impl Entry {
         metric
     }
 
-    fn register(&self, registry: &Registry) -> Result<Box<dyn Handle>, Error> {
-        (self.leaf.register)(self.builder(registry))
+    /// Like [`Entry::builder`], but states a family's limit, because a family without one would
+    /// make the settings of `registry` final.
+    fn global_builder<'a>(&self, registry: &'a Registry) -> MetricBuilder<'a> {
+        let mut metric = self.builder(registry);
+        if self.has_default_limit() {
+            metric.options.limit = Some(configured_family_limit(registry));
+        }
+        metric
     }
 
-    /// Checks the metric against `registry`, and returns whether it is already registered there.
-    fn check(&self, registry: &Registry) -> Result<bool, Error> {
-        let (mut metric, kind) = (self.builder(registry), self.settings().0);
+    /// Whether this is a family that takes its limit from the settings when it is registered.
+    fn has_default_limit(&self) -> bool {
+        let is_family = self.leaf.dynamic_labels.is_some() && self.leaf.kind != Kind::Summary;
+        is_family && self.field.limit.is_none()
+    }
+
+    fn register(&self, metric: MetricBuilder<'_>) -> Result<Box<dyn Handle>, Error> {
+        (self.leaf.register)(metric, self.field)
+    }
+
+    /// Checks `metric` against its registry, and returns whether it is already registered there.
+    fn check(&self, mut metric: MetricBuilder<'_>) -> Result<bool, Error> {
+        if let Some(check) = self.leaf.check {
+            return check(metric, self.field);
+        }
+        let kind = self.kind(&mut metric.options);
         if kind == Kind::FloatHistogram {
             metric.options.buckets = Buckets::Fixed(metric.take_bounds());
         }
@@ -116,23 +187,45 @@ impl Entry {
         if kind == Kind::StateSet {
             labels[0].name.clone_from(&self.name);
         }
-        let definition = metric.options.definition(registry, kind, metric.name, metric.help);
+        let registry = metric.registry.scope(metric.labels)?;
+        let definition = metric.options.definition(&registry, kind, metric.name, metric.help);
         let encodings = self.leaf.dynamic_labels.map(|labels| labels.encodings);
         registry.check_registration(&definition, &labels, encodings)
+    }
+
+    /// Lets the metric, which a global struct has registered, follow later settings.
+    fn follow_settings(&self, registry: &Registry) {
+        let stated_precision = self.field.precision;
+        let precision = matches!(self.settings().0, Kind::Histogram | Kind::Summary)
+            .then(|| registry.precision_of(Kind::Histogram, &self.name, stated_precision));
+        registry.follow_settings(EarlyMetric {
+            name: self.name.clone(),
+            precision,
+            stated_precision,
+            has_default_limit: self.has_default_limit(),
+        });
     }
 }
 
 /// Registers all metrics of `owner`, or none.
-fn register_all(owner: &'static Struct, registry: &Registry) -> Result<Handles, Error> {
-    let entries = entries(owner, &Text::of(&[owner.prefix]));
+fn register_all(
+    owner: &'static Struct,
+    registry: &Registry,
+    prefix: &Text,
+    adjust: &dyn for<'a> Fn(MetricBuilder<'a>) -> MetricBuilder<'a>,
+) -> Result<Handles, Error> {
+    let entries = entries(owner, prefix);
     // Check first, because even a series that is unregistered at once appears in a snapshot.
+    let mut metrics = Vec::with_capacity(entries.len());
     let mut existed = Vec::with_capacity(entries.len());
     for entry in &entries {
-        existed.push(entry.check(registry)?);
+        let metric = adjust(entry.builder(registry));
+        existed.push(entry.check(metric.clone())?);
+        metrics.push(metric);
     }
     let mut handles = Vec::with_capacity(entries.len());
-    for entry in &entries {
-        match entry.register(registry) {
+    for (entry, metric) in entries.iter().zip(metrics) {
+        match entry.register(metric) {
             Ok(handle) => handles.push(handle),
             Err(error) => {
                 for (handle, _) in handles.iter().zip(existed).filter(|(_, existed)| !existed) {
@@ -142,32 +235,66 @@ fn register_all(owner: &'static Struct, registry: &Registry) -> Result<Handles, 
             }
         }
     }
-    add_declaration(owner, registry);
+    add_declaration(owner, registry, prefix);
     Ok(Handles(handles.into_iter()))
 }
 
-/// Registers the metrics of `owner` in the global registry, for a caller that cannot return an
+/// Registers the metrics of the global struct at `address`, for a caller that cannot return an
 /// error. A metric that is refused is logged, and gets a handle that is not exported.
 ///
 /// Returns an error only if even that handle cannot be created.
-pub(super) fn register_or_log(owner: &'static Struct) -> Result<Handles, Error> {
+pub(super) fn register_global(owner: &'static Struct, address: usize) -> Result<Handles, Error> {
+    let registry = Registry::global().with_precedence(GivesWay::NeverAsGlobal(address));
+    let prefix = as_prefix(owner.prefix);
     let mut handles = Vec::new();
-    for entry in entries(owner, &Text::of(&[owner.prefix])) {
-        handles.push(entry.register(Registry::global()).or_else(|error| {
-            let (name, owner) = (&entry.name, owner.name);
-            let message = format!("the metric {name:?} of `{owner}` is not exported: {error}");
-            log_message(Level::Error, message);
-            // Once it has ended, a family discards its updates instead of counting them as overflow.
-            entry.register(&Registry::new()).inspect(|handle| handle.unregister())
-        })?);
+    for entry in entries(owner, &prefix) {
+        match entry.register(entry.global_builder(&registry)) {
+            Ok(handle) => {
+                entry.follow_settings(&registry);
+                handles.push(handle);
+            }
+            Err(error) => {
+                let (name, owner) = (&entry.name, owner.name);
+                let message = format!("the metric {name:?} of `{owner}` is not exported: {error}");
+                log_message(Level::Error, message);
+                let handle = entry.register(entry.builder(&Registry::new()))?;
+                // Once it has ended, a family discards its updates instead of counting them as
+                // overflow.
+                handle.unregister();
+                handles.push(handle);
+            }
+        }
     }
-    add_declaration(owner, Registry::global());
+    add_declaration(owner, &registry, &prefix);
     Ok(Handles(handles.into_iter()))
 }
 
-fn add_declaration(owner: &'static Struct, registry: &Registry) {
-    let source = (std::ptr::from_ref(owner).addr(), owner.prefix);
-    declare_once(registry, source, || declare(owner, &Text::of(&[owner.prefix]), ""));
+/// Exports the series of the unused global struct at `address` at zero, as
+/// [placeholders](crate::registry::giving_way), and declares its panels.
+///
+/// A placeholder that is refused is not an error. The struct's first use logs any that matters.
+pub(super) fn register_placeholders(owner: &'static Struct, address: usize) {
+    let adoptable = Registry::global().with_precedence(GivesWay::ToAll(Some(address)));
+    let replaceable = Registry::global().with_precedence(GivesWay::ToAll(None));
+    let prefix = as_prefix(owner.prefix);
+    for entry in entries(owner, &prefix) {
+        if entry.leaf.has_peaks {
+            let _ = entry.builder(&replaceable).gauge();
+            for suffix in ["min", "max"] {
+                let name = format!("{}_{suffix}", entry.name);
+                let _ = replaceable.gauge(&name, &peak_help(&entry.name, suffix));
+            }
+        } else if entry.leaf.kind != Kind::Summary {
+            // A summary has no quantiles to show yet, and could not give way.
+            let _ = entry.register(entry.global_builder(&adoptable));
+        }
+    }
+    declare_unused(&adoptable, declare(owner, &prefix, ""));
+}
+
+fn add_declaration(owner: &'static Struct, registry: &Registry, prefix: &Text) {
+    let source = (std::ptr::from_ref(owner).addr(), prefix.as_str());
+    declare_once(registry, source, || declare(owner, prefix, ""));
 }
 
 /// Returns the declaration of `owner` under `prefix`, with its own series in `section`.
@@ -207,7 +334,8 @@ fn declare(owner: &'static Struct, prefix: &Text, section: &str) -> Bundle {
     // An empty title would be replaced by the prefix.
     let is_untitled = owner.title.is_empty() && owner.prefix.is_empty();
     let title = if is_untitled { owner.name } else { owner.title };
-    let names = (owner.prefix, prefix.as_str(), &[&nested_names[..]][..]);
+    let declared_prefix = as_prefix(owner.prefix);
+    let names = (declared_prefix.as_str(), prefix.as_str(), &[&nested_names[..]][..]);
     let mut bundle = Bundle::new((owner.name, title, owner.help), names, series);
     bundle.series.extend(nested_series);
     bundle

@@ -6,7 +6,7 @@
 //! bundle. Nothing here keeps any series.
 
 mod check;
-mod description;
+pub(crate) mod description;
 mod fields;
 pub(crate) mod global;
 mod metrics;
@@ -17,8 +17,10 @@ pub use metrics::Metrics;
 
 /// The items that generated code names. They can change in any release.
 pub mod generated {
-    pub use super::check::{Export, check, count, exports};
-    pub use super::description::{Field, Handles, MetricField, Shape, Struct};
+    pub use super::check::{AnyFamily, Export, FamilyProbe, check, check_prefix, count, exports};
+    pub use super::description::{
+        Field, Handles, MetricField, PlainField, Shape, Struct, collect_bounds,
+    };
     pub use super::global::Node;
     pub use crate::options::Encoding;
     pub use crate::record::family::labels::{

@@ -13,7 +13,8 @@ use crate::registry::expiry::add_sweeper;
 use crate::registry::idle::{Sweep, SweepContext};
 use crate::registry::maxima::peak_help;
 use crate::sketch::{from_ordered_bits, ordered_bits};
-use crate::{Error, Histogram, Kind, MetricBuilder, Precision, Registry};
+use crate::{Error, Histogram, Kind, MetricBuilder, Precision, Registry, WeakRegistry};
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
@@ -44,19 +45,22 @@ use tachometer_support::sync::ForkLock;
 /// be part of a [`Group`](crate::Group). Clones update the same gauge.
 ///
 /// A peak gauge takes its labels from the builder and the scope, and cannot be in a family or a
-/// bundle.
+/// `bundle!`. It can be a field of a struct that derives `Metrics`.
 #[derive(Clone)]
-pub struct PeakGauge(Arc<Inner>);
+pub struct PeakGauge(pub(super) Arc<Inner>);
 
 crate::debug! { PeakGauge {} }
 
-struct Inner {
+pub(super) struct Inner {
     // Declared first so that it is dropped first. No sweep can then begin after the histogram has
     // released its slot.
     tracker: Arc<Tracker>,
     values: Histogram,
     /// The private registry that owns `values`. No engine reads it.
     _registry: Registry,
+    /// The scope that has the gauge's series, and the gauge's name.
+    #[cfg_attr(not(feature = "derive"), allow(dead_code))]
+    pub(super) origin: AssertUnwindSafe<(WeakRegistry, String)>,
 }
 
 /// The state that snapshots use.
@@ -172,7 +176,9 @@ impl MetricBuilder<'_> {
         let sweeper = Arc::downgrade(&tracker);
         add_sweeper(self.registry, sweeper);
         let values = values.into_handle().expect("registered as a histogram");
-        let gauge = PeakGauge(Arc::new(Inner { tracker, values, _registry: private_registry }));
+        let origin = AssertUnwindSafe((self.registry.downgrade(), self.name.clone()));
+        let gauge =
+            PeakGauge(Arc::new(Inner { tracker, values, _registry: private_registry, origin }));
 
         // Returns a gauge callback that reads `Tracker::exported[index]`.
         let reader_of = |index: usize, divisor: u64| {

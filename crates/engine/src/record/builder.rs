@@ -150,6 +150,12 @@ impl Registry {
 }
 
 impl MetricBuilder<'_> {
+    /// Returns the metric's full name, by which the `adjust` of a struct's `register_as` can tell
+    /// its metrics apart.
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
     /// Sets the unit; see [`Unit`] for the suffix that the name must have.
     pub fn unit(mut self, unit: Unit) -> Self {
         self.options.unit = unit;

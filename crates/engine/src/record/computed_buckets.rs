@@ -1,6 +1,9 @@
-//! Bucket bounds that are computed while compiling.
+//! Bucket bounds that follow a rule.
 
 /// Returns `N` bounds, of which the first is `start` and each other is `factor` times the previous.
+///
+/// They equal those of the crate `prometheus`. For those of `prometheus-client`, see
+/// [`powf_buckets`].
 ///
 /// ```
 /// const BOUNDS: &[f64] = &tachometer::exponential_buckets::<4>(0.25, 2.0);
@@ -30,4 +33,24 @@ pub const fn linear_buckets<const N: usize>(start: f64, width: f64) -> [f64; N] 
         index += 1;
     }
     bounds
+}
+
+/// Returns the `count` bounds `start * factor.powf(index)`, which equal the `exponential_buckets`
+/// of `prometheus-client`. They can differ from [`exponential_buckets`] in the last digits, which
+/// makes them other values of the label `le`.
+///
+/// Powers cannot be computed in a constant, so a field takes these bounds from a closure:
+///
+/// ```
+/// use tachometer::{Metrics, Timing, powf_buckets};
+///
+/// #[derive(Metrics)]
+/// struct MeshMetrics {
+///     /// Duration of a heartbeat.
+///     #[metrics(buckets = || powf_buckets(0.001, 1.5, 20))]
+///     heartbeat: Timing,
+/// }
+/// ```
+pub fn powf_buckets(start: f64, factor: f64, count: u16) -> Vec<f64> {
+    (0..count).map(|index| start * factor.powf(f64::from(index))).collect()
 }

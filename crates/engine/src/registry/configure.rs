@@ -13,6 +13,9 @@ impl Registry {
     /// starting the registry's engine. For [`Registry::global`], call it at the start of `main`.
     /// Applying the same settings again has no effect. Settings add no cost to recording.
     ///
+    /// The structs of `global!` do not count as registered here. If one has been used, its families
+    /// take the new limit, but its histograms keep their precision and bounds, which is logged.
+    ///
     /// # Errors
     /// Returns an error if a `Histogram` or a family with run-time labels is already registered, as
     /// is the case once an engine has started. Also returns an error if a pattern is invalid, or the
@@ -32,11 +35,14 @@ impl Registry {
             return Err(Error::InvalidSetting { setting: "registry settings", reason });
         }
         tables.settings.configured = settings;
+        tables.update_early_metrics();
         // A float histogram does not make the settings final, and its bounds cannot change.
         let configured = &tables.settings.configured.buckets;
         let missed = tables.families.keys().find(|name| {
             let bounds = float_buckets(&tables, name).zip(narrowest_match(configured, name));
+            // The early metrics have just had a warning of their own.
             bounds.is_some_and(|(registered, configured)| registered != configured)
+                && !tables.early_metrics.iter().any(|metric| metric.name == **name)
         });
         let missed = missed.cloned();
         drop((tables, setup));
@@ -63,6 +69,11 @@ impl Registry {
     ) -> Precision {
         if kind != Kind::Histogram {
             return explicit.unwrap_or(Precision::Two);
+        }
+        if self.gives_way.is_global() {
+            return self
+                .inner
+                .with_tables(|tables| tables.settings.configured.precision_for(name, explicit));
         }
         let finalize =
             || self.inner.with_tables(|tables| Box::new(tables.settings.finalize(name).clone()));
@@ -92,6 +103,9 @@ pub(super) fn configured_float_buckets(registry: &Registry, name: &str) -> Optio
 
 /// Returns the bounds of `name`, if the application has registered it as a float histogram.
 fn float_buckets(tables: &Tables, name: &str) -> Option<Buckets> {
-    let metric = tables.families.get(name).filter(|metric| !metric.is_imported)?;
+    let metric = tables.families.get(name)?;
+    if metric.is_imported || tables.is_placeholder(metric) {
+        return None;
+    }
     (metric.definition.kind == Kind::FloatHistogram).then_some(metric.definition.buckets)
 }

@@ -37,7 +37,7 @@ use bloom_filter::BloomFilter;
 use key::{Field, Packed, are_short, has_value, is_key};
 use once_cell::race::OnceBox;
 use removals::Removals;
-use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 use tachometer_kernel::lease::Lease;
@@ -80,6 +80,9 @@ pub(crate) struct DynamicFamily {
     /// The family became full below its limit, because the process had no free slot. Stored with
     /// `Release` after `is_full` was set.
     lacks_slots: AtomicBool,
+    /// Replaces the limit of `config`, unless it is zero. Relaxed: it changes under
+    /// [`locks::setup`].
+    later_limit: AtomicU32,
     is_overflow_exported: AtomicBool,
     /// Updates went to the overflow series before it was exported.
     is_export_pending: AtomicBool,
@@ -236,7 +239,7 @@ impl DynamicFamily {
     /// Returns a view of the family's registry that adds its constant labels.
     pub(crate) fn registry_view(&self) -> Option<super::Registry> {
         let (inner, scope) = (self.scope.registry()?, self.constant_labels.clone());
-        Some(super::Registry { inner, scope, gives_way: false, carried: None })
+        Some(super::Registry { inner, scope, gives_way: Default::default(), carried: None })
     }
 
     pub(super) fn constant_labels(&self) -> SeriesLabels<'_> {

@@ -253,6 +253,7 @@ impl Tables {
             Refusal { name: definition.name.clone(), cause, error }
         };
         self.had_imported_series = true;
+        self.displace_placeholders(&definition, None);
         if !external.store.is_scraped() {
             self.displace_for_external(&definition, &labels);
         }

@@ -3,6 +3,10 @@
 //! When a release adds a metric to an existing probe or collector, a program may already use that
 //! name. The new metric is therefore registered through [`giving_way`]. Whichever of the two is
 //! registered first, the application's is exported, and the handles of the other record nowhere.
+//!
+//! A global struct that is not used yet is exported as *placeholders*: series at zero, to which no
+//! handle exists. A placeholder takes only a free name, and gives way to every other metric. The
+//! first use of its own struct adopts it, so that the series continue.
 
 use super::external::Cause;
 use super::registration::Flag;
@@ -24,7 +28,33 @@ use tachometer_support::sorted_map::SortedMap;
 ///
 /// If the application registers the identical metric, the two share it as usual.
 pub fn giving_way(registry: &Registry) -> Registry {
-    Registry { gives_way: true, ..registry.clone() }
+    registry.with_precedence(GivesWay::ToApplication)
+}
+
+/// Which other metrics those of a view give way to.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(not(feature = "derive"), allow(dead_code))]
+pub(crate) enum GivesWay {
+    /// They are the application's.
+    #[default]
+    Never,
+    /// They are the application's, and belong to the global struct at this address.
+    NeverAsGlobal(usize),
+    /// They are built in.
+    ToApplication,
+    /// They are placeholders, which the global struct at this address may adopt.
+    ToAll(Option<usize>),
+}
+
+impl GivesWay {
+    fn is_placeholder(self) -> bool {
+        matches!(self, GivesWay::ToAll(_))
+    }
+
+    /// Whether the metrics belong to a global struct, and so are [early](super::early).
+    pub(super) fn is_global(self) -> bool {
+        matches!(self, GivesWay::NeverAsGlobal(_) | GivesWay::ToAll(_))
+    }
 }
 
 /// The metrics of a registry that give way.
@@ -32,7 +62,7 @@ pub fn giving_way(registry: &Registry) -> Registry {
 pub(super) struct GivingWay {
     /// The definitions by each name that they use. An entry counts only while its family has that
     /// very allocation, because another family may take the name of one that was unregistered.
-    metrics: SortedMap<String, Arc<Definition>>,
+    metrics: SortedMap<String, (Arc<Definition>, GivesWay)>,
     /// The names of the metrics that were left out.
     left_out: BTreeSet<String>,
 }
@@ -42,6 +72,15 @@ fn names_of(definition: &Definition) -> impl Iterator<Item = String> {
 }
 
 impl GivingWay {
+    /// Keeps the existing placeholders from being adopted, because their settings are outdated.
+    pub(super) fn disown_placeholders(&mut self) {
+        for (_, gives_way) in self.metrics.values_mut() {
+            if let GivesWay::ToAll(owner) = gives_way {
+                *owner = None;
+            }
+        }
+    }
+
     fn leave_out(&mut self, name: &str, reason: impl Display) {
         if self.left_out.insert(name.to_owned()) {
             let message = format!(
@@ -54,10 +93,14 @@ impl GivingWay {
 }
 
 impl Registry {
+    pub(crate) fn with_precedence(&self, gives_way: GivesWay) -> Registry {
+        Registry { gives_way, ..self.clone() }
+    }
+
     /// Handles the `error` of registering `definition`. If the metric gives way, returns a registry
     /// that nothing exports, to register it in instead.
     pub(super) fn give_way(&self, definition: &Definition, error: Error) -> Result<Self, Error> {
-        if !self.gives_way || matches!(error, Error::TooMany { .. }) {
+        if self.gives_way != GivesWay::ToApplication || matches!(error, Error::TooMany { .. }) {
             return Err(error);
         }
         self.inner.with_tables(|tables| tables.giving_way.leave_out(&definition.name, error));
@@ -71,12 +114,27 @@ impl Tables {
     pub(super) fn claim_names(
         &mut self,
         definition: &Definition,
-        gives_way: bool,
+        gives_way: GivesWay,
     ) -> Result<(), Error> {
-        if !gives_way {
-            self.displace_for(definition);
-        } else if self.is_imported_from_application(&definition.name) {
-            self.check_conflicts(definition)?;
+        match gives_way {
+            GivesWay::Never => self.displace_for(definition),
+            GivesWay::NeverAsGlobal(owner) => {
+                self.displace_placeholders(definition, Some(owner));
+                self.displace_for(definition);
+            }
+            GivesWay::ToApplication => {
+                self.displace_placeholders(definition, None);
+                if self.is_imported_from_application(&definition.name) {
+                    self.check_conflicts(definition)?;
+                }
+            }
+            GivesWay::ToAll(_) => {
+                if let Some(other) = self.families.get(&definition.name) {
+                    let existing = other.definition.to_string();
+                    return Err(Error::Conflict { existing, refused: definition.to_string() });
+                }
+                return self.check_conflicts(definition);
+            }
         }
         self.evict_conflicting(definition);
         self.check_conflicts(definition)
@@ -94,16 +152,20 @@ impl Tables {
 
     /// Returns the shared definition of a metric that has [claimed](Tables::claim_names) its names.
     /// Creates its family if necessary.
-    pub(super) fn define(&mut self, definition: &Definition, gives_way: bool) -> Arc<Definition> {
+    pub(super) fn define(
+        &mut self,
+        definition: &Definition,
+        gives_way: GivesWay,
+    ) -> Arc<Definition> {
         if definition.kind == Kind::Histogram && !self.families.contains_key(&definition.name) {
             warn_about_fractional_bounds(definition);
         }
-        let gives_way =
-            gives_way && self.families.get(&definition.name).is_none_or(|other| other.is_imported);
+        let is_displaceable = matches!(gives_way, GivesWay::ToApplication | GivesWay::ToAll(_))
+            && self.families.get(&definition.name).is_none_or(|other| other.is_imported);
         let shared = self.family_unchecked(definition).definition.clone();
-        if gives_way {
+        if is_displaceable {
             for name in names_of(definition) {
-                self.giving_way.metrics.insert(name, shared.clone());
+                self.giving_way.metrics.insert(name, (shared.clone(), gives_way));
             }
         }
         shared
@@ -111,23 +173,62 @@ impl Tables {
 
     /// Returns a family that gives way, and uses one of the names of `definition`.
     pub(super) fn family_giving_way(&self, definition: &Definition) -> Option<&MetricFamily> {
+        self.find_giving_way(definition, |_| true).map(|(family, _)| family)
+    }
+
+    pub(super) fn is_placeholder(&self, family: &MetricFamily) -> bool {
+        self.giving_way.metrics.get(&family.definition.name).is_some_and(|(other, gives_way)| {
+            Arc::ptr_eq(&family.definition, other) && gives_way.is_placeholder()
+        })
+    }
+
+    fn find_giving_way(
+        &self,
+        definition: &Definition,
+        is_wanted: fn(GivesWay) -> bool,
+    ) -> Option<(&MetricFamily, GivesWay)> {
         if self.giving_way.metrics.is_empty() {
             return None;
         }
         names_of(definition).find_map(|name| {
-            let other = self.giving_way.metrics.get(&name)?;
-            self.families.get(&other.name).filter(|family| Arc::ptr_eq(&family.definition, other))
+            let (other, gives_way) = self.giving_way.metrics.get(&name)?;
+            let family = self.families.get(&other.name)?;
+            let is_match = Arc::ptr_eq(&family.definition, other) && is_wanted(*gives_way);
+            is_match.then_some((family, *gives_way))
         })
     }
 
     /// Makes way for the application's metric `definition`.
     pub(super) fn displace_for(&mut self, definition: &Definition) {
+        self.displace_placeholders(definition, None);
         while let Some(family) = self.family_giving_way(definition) {
             let other = family.definition.clone();
-            self.giving_way.metrics.retain(|_, metric| metric.name != other.name);
+            self.giving_way.metrics.retain(|_, (metric, _)| metric.name != other.name);
             // An identical metric stays, and is the application's from now on.
             if *other != *definition {
-                self.displace(&other.name, definition);
+                self.displace(&other.name);
+                self.giving_way
+                    .leave_out(&other.name, format!("the application has the {definition}"));
+            }
+        }
+    }
+
+    /// Frees the names of `definition` from placeholders. If `definition` belongs to the global
+    /// struct `owner`, it adopts that struct's own placeholder instead.
+    ///
+    /// Another struct's placeholder is removed even if its definition is identical, because its
+    /// labels or its limit may differ.
+    pub(super) fn displace_placeholders(&mut self, definition: &Definition, owner: Option<usize>) {
+        while let Some((family, gives_way)) =
+            self.find_giving_way(definition, GivesWay::is_placeholder)
+        {
+            let other = family.definition.clone();
+            for name in names_of(&other) {
+                self.giving_way.metrics.remove(&name);
+            }
+            let is_own = owner.is_some() && gives_way == GivesWay::ToAll(owner);
+            if !is_own || *other != *definition {
+                self.displace(&other.name);
             }
         }
     }
@@ -147,7 +248,7 @@ impl Tables {
     }
 
     /// Ends the series of the metric `name`, and frees the name at once, without a last snapshot.
-    fn displace(&mut self, name: &str, successor: &Definition) {
+    fn displace(&mut self, name: &str) {
         let family = &self.families[name];
         let dynamic = Vec::from_iter(family.dynamic_families.iter().map(|one| one.family.clone()));
         let series = Vec::from_iter(family.all_series().map(|series| series.registration.clone()));
@@ -165,6 +266,5 @@ impl Tables {
         }
         self.evict_family(name);
         self.slowest.remove(name);
-        self.giving_way.leave_out(name, format!("the application has the {successor}"));
     }
 }

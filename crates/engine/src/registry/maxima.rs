@@ -70,11 +70,13 @@ impl Tables {
     /// Adds a series to `gauge` for each series of `histogram` that has none.
     fn add_gauges(&mut self, gauge: &Definition, histogram: String) -> Result<(), Error> {
         let family = self.families.get(&histogram);
-        let Some(family) = family.filter(|family| is_histogram(family.definition.kind)) else {
+        if !family.is_some_and(|family| is_histogram(family.definition.kind)) {
             return Ok(());
-        };
+        }
         gauge.check()?;
+        self.displace_placeholders(gauge, None);
         self.check_conflicts(gauge)?;
+        let family = &self.families[&histogram];
         let gauges = self.families.get(&gauge.name);
         let missing = family.series.iter().map(|series| series.labels());
         let missing =

@@ -25,6 +25,8 @@ pub(crate) mod configure;
 mod contents;
 mod durations;
 pub(crate) mod dynamic;
+#[cfg_attr(not(feature = "derive"), allow(dead_code))]
+pub(crate) mod early;
 mod edits;
 pub(crate) mod expiry;
 pub(crate) mod external;
@@ -77,6 +79,7 @@ use crate::time::engine_clock::unix_now;
 use crate::{Definition, Error, Kind};
 use contents::{ScopeContents, Scopes};
 use family::MetricFamily;
+use giving_way::GivesWay;
 use once_cell::sync::Lazy;
 use scope::Scope;
 use std::fmt;
@@ -127,8 +130,8 @@ pub struct Registry {
     pub(crate) inner: Arc<RegistryInner>,
     /// The labels that this view adds to every series.
     scope: Labels,
-    /// Whether the metrics of this view [give way](giving_way) to the application's.
-    gives_way: bool,
+    /// Whether the metrics of this view [give way](giving_way) to others.
+    gives_way: GivesWay,
     carried: Option<Arc<dyn carried::Carried>>,
 }
 
@@ -153,7 +156,7 @@ impl WeakRegistry {
         Some(Registry {
             inner: self.inner.upgrade()?,
             scope: self.scope.clone(),
-            gives_way: false,
+            gives_way: GivesWay::Never,
             carried: None,
         })
     }
@@ -175,7 +178,7 @@ impl Registry {
         Registry {
             inner: Arc::new(RegistryInner::default()),
             scope: Labels::default(),
-            gives_way: false,
+            gives_way: GivesWay::Never,
             carried: None,
         }
     }
@@ -224,8 +227,18 @@ impl Registry {
     /// Returns the declarations of the registered bundles, in registration order. Each appears once
     /// per prefix, regardless of how many scopes use it. If different bundles have the same prefix
     /// and title, the later ones get a number, as in `Metrics 2`.
+    ///
+    /// The structs of `global!` that are not used yet come last, and have no alerts.
     pub fn bundles(&self) -> Vec<Arc<Bundle>> {
-        self.inner.with_tables(|tables| tables.bundles.clone())
+        self.inner.with_tables(|tables| {
+            let mut bundles = tables.bundles.clone();
+            for unused in &tables.unused_bundles {
+                if !bundles.iter().any(|listed| listed.supersedes(unused)) {
+                    bundles.push(Bundle::numbered_among(unused.clone(), &bundles));
+                }
+            }
+            bundles
+        })
     }
 
     /// Returns the entry of `scopes` that lists what was registered through this view's scope.
@@ -257,8 +270,11 @@ pub fn scope_without_overridden(registry: &Registry, labels: &[(String, String)]
 }
 
 /// Returns `true` if `registry` has a metric of this name, even if that is a family without series.
+/// The zeros of an unused global struct do not count.
 pub fn is_registered(registry: &Registry, name: &str) -> bool {
-    registry.inner.with_tables(|tables| tables.families.contains_key(name))
+    registry.inner.with_tables(|tables| {
+        tables.families.get(name).is_some_and(|family| !tables.is_placeholder(family))
+    })
 }
 
 /// Returns the time since `registry` was created. This is an upper bound on the age of the series
@@ -290,8 +306,19 @@ pub fn declare_bundle(registry: &Registry, bundle: &Bundle) {
     }
     registry.inner.with_tables(|tables| {
         if !tables.bundles.iter().any(|listed| listed.declares_the_same_as(bundle)) {
-            let bundle = bundle.clone().numbered_among(&tables.bundles);
-            tables.bundles.push(Arc::new(bundle));
+            let bundle = Bundle::numbered_among(Arc::new(bundle.clone()), &tables.bundles);
+            tables.bundles.push(bundle);
+        }
+    });
+}
+
+/// Lists `bundle` in [`Registry::bundles`] without its alerts, until it is declared in full.
+#[cfg(feature = "derive")]
+pub(crate) fn declare_unused(registry: &Registry, bundle: Bundle) {
+    let bundle = Arc::new(bundle.without_alerts());
+    registry.inner.with_tables(|tables| {
+        if !tables.unused_bundles.contains(&bundle) {
+            tables.unused_bundles.push(bundle);
         }
     });
 }

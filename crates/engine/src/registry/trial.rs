@@ -34,7 +34,7 @@ impl Registry {
         let first_series = checked_labels(first_series, definition.kind)?;
 
         self.inner.with_tables(|tables| {
-            // Imported metrics, and built-in ones that give way, would be displaced.
+            // Imported metrics, and those that give way, would be displaced.
             let stays = |family: &&MetricFamily| {
                 !family.is_imported && tables.family_giving_way(&family.definition).is_none()
             };
@@ -46,7 +46,10 @@ impl Registry {
                 let existing = other.definition.to_string();
                 return Err(Error::Conflict { existing, refused: definition.to_string() });
             }
-            let Some(family) = family.filter(|family| *family.definition == *definition) else {
+            let is_reused = |family: &&MetricFamily| {
+                *family.definition == *definition && !tables.is_placeholder(family)
+            };
+            let Some(family) = family.filter(is_reused) else {
                 return Ok(false);
             };
             let Some(encodings) = encodings else {

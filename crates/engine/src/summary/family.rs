@@ -11,11 +11,12 @@ use crate::registry::expiry::add_sweeper;
 use crate::registry::idle::{Sweep, SweepContext};
 use crate::registry::{checked_labels, inherited_labels};
 use crate::sketch::{FinalQuantile, Rank, Sketch, Window};
-use crate::{Definition, Error, Kind, Precision, Registry, Unit};
+use crate::{Definition, Error, Kind, Precision, Registry, Unit, WeakRegistry};
 use std::collections::BTreeMap;
+use std::panic::AssertUnwindSafe;
 use std::sync::atomic::Ordering::{Relaxed, SeqCst};
 use std::sync::atomic::{AtomicBool, AtomicU64};
-use std::sync::{Arc, Once};
+use std::sync::{Arc, Once, Weak};
 use std::time::Duration;
 use tachometer_kernel::sync::forking::{ResetInChild, reset_in_children};
 use tachometer_kernel::sync::reentrancy::{Busy, BusyMutexGuard};
@@ -28,8 +29,11 @@ const SLICES: u32 = 3;
 /// All series of one metric.
 #[derive(Debug)]
 pub struct Summaries {
-    name: String,
+    pub(super) name: String,
     help: String,
+    /// The scope that owns the metric.
+    #[cfg_attr(not(feature = "derive"), allow(dead_code))]
+    pub(super) registry: WeakRegistry,
     config: Config,
     precision: Precision,
     /// The labels of the scope that the metric was registered through.
@@ -105,9 +109,23 @@ pub(super) struct SharedState {
     /// are sequentially consistent, so no update stays unread.
     is_dirty: AtomicBool,
     pub(super) is_expired: AtomicBool,
+    /// The metric that has this series.
+    #[cfg_attr(not(feature = "derive"), allow(dead_code))]
+    pub(super) family: AssertUnwindSafe<Weak<Summaries>>,
 }
 
 impl SharedState {
+    #[inline]
+    pub(super) fn new(precision: Precision, family: Weak<Summaries>) -> Arc<SharedState> {
+        Arc::new(SharedState {
+            sketch: Sketch::new(precision),
+            sum: AtomicU64::new(0),
+            is_dirty: AtomicBool::new(true),
+            is_expired: AtomicBool::new(false),
+            family: AssertUnwindSafe(family),
+        })
+    }
+
     #[inline]
     pub(super) fn record(&self, value: f64, n: u64) {
         let add = |sum| Some((f64::from_bits(sum) + value * n as f64).to_bits());
@@ -144,6 +162,7 @@ impl Summaries {
             Summaries {
                 name: name.to_owned(),
                 help: help.to_owned(),
+                registry: registry.downgrade(),
                 config: config.clone(),
                 precision: registry.precision_of(Kind::Histogram, name, None),
                 scope: registry.constant_labels().to_vec(),
@@ -158,10 +177,7 @@ impl Summaries {
                 conflict: registry_condition(registry, Part::Engine, recovery),
             }
         });
-        if family.config != config {
-            let existing = describe(name, &family.config);
-            return Err(Error::Conflict { existing, refused: describe(name, &config) });
-        }
+        family.check_same(config.settings, like_exporter, expire_after)?;
 
         let _no_fork = Busy::enter();
         family.hooks_added.call_once(|| {
@@ -171,6 +187,22 @@ impl Summaries {
             add_sweeper(registry, Arc::downgrade(&sweep));
         });
         Ok(family)
+    }
+
+    /// Checks that a later registration has the same settings.
+    #[inline]
+    pub(super) fn check_same(
+        &self,
+        settings: SummarySettings,
+        like_exporter: bool,
+        expire_after: Option<Duration>,
+    ) -> Result<(), Error> {
+        let config = Config { settings, like_exporter, expire_after };
+        if self.config != config {
+            let existing = describe(&self.name, &self.config);
+            return Err(Error::Conflict { existing, refused: describe(&self.name, &config) });
+        }
+        Ok(())
     }
 
     /// Locks the state. The first call in a forked child discards what the parent has collected.
@@ -196,7 +228,7 @@ impl Summaries {
     /// A label is invalid, or another metric has the name.
     #[inline]
     pub fn series(
-        &self,
+        self: &Arc<Self>,
         labels: LabelPairs,
         limit: usize,
     ) -> Result<Option<(Summary, bool)>, Error> {
@@ -212,12 +244,7 @@ impl Summaries {
         let quantile = ("quantile".to_owned(), "1".to_owned());
         let all = inherited_labels(&self.scope, &labels).chain(&labels).cloned().chain([quantile]);
         checked_labels(all.collect(), Kind::Summary)?;
-        let shared = Arc::new(SharedState {
-            sketch: Sketch::new(self.precision),
-            sum: AtomicU64::new(0),
-            is_dirty: AtomicBool::new(true),
-            is_expired: AtomicBool::new(false),
-        });
+        let shared = SharedState::new(self.precision, Arc::downgrade(self));
         let mut series = Series {
             shared: shared.clone(),
             window: Window::default(),

@@ -3,6 +3,8 @@
 // Registering and publishing are `#[inline]` so that only a crate that has summaries compiles them.
 
 pub(crate) mod family;
+#[cfg(feature = "derive")]
+pub(crate) mod field;
 
 use crate::{Error, Registry};
 use family::{SharedState, Summaries};
@@ -15,7 +17,8 @@ use std::time::Duration;
 ///
 /// Use it where dashboards select on `quantile`. Otherwise prefer a
 /// [`Histogram`](crate::Histogram), which can be aggregated and is faster. A summary is slower
-/// because all threads record into the same atomics.
+/// because all threads record into the same atomics. It can be a field of a struct that derives
+/// `Metrics`, and so can a `SummaryFamily`, which has labels.
 ///
 /// ```
 /// use std::time::Duration;

@@ -4,6 +4,7 @@
 //! has its labels. A section stores each once, and assembles the lines as it writes them.
 
 use super::numbers::Number;
+use crate::client_library::{ClientLibrary, format_bound};
 use crate::escape::prometheus_labels;
 use crate::number;
 use crate::summaries::with_canonical_quantile;
@@ -94,7 +95,12 @@ impl Pattern {
     }
 
     /// Adds the lines of a histogram whose names end in `suffix`: `_bucket`, `_count` or `_sum`.
-    pub(crate) fn push_histogram_lines(&mut self, definition: &Definition, suffix: &str) {
+    pub(crate) fn push_histogram_lines(
+        &mut self,
+        definition: &Definition,
+        suffix: &str,
+        library: Option<ClientLibrary>,
+    ) {
         let value = match suffix {
             "_count" => Value::Count,
             "_sum" => Value::Sum,
@@ -104,7 +110,7 @@ impl Pattern {
         if value == Value::Buckets {
             let bounds = definition.buckets.bounds(definition.unit).iter().copied();
             for bound in bounds.chain([f64::INFINITY]) {
-                let text = self.push_text(&[",le=\"", &number::canonical_bound(bound), "\"} "]);
+                let text = self.push_text(&[",le=\"", &format_bound(bound, library), "\"} "]);
                 self.parts.bounds.push(text);
             }
         }

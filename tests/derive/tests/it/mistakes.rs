@@ -1,5 +1,5 @@
-//! The compiler's errors for `mistakes.txt`. A comment `//~ TEXT @ CODE` there expects an error on
-//! its line, whose message contains `TEXT` and which points at `CODE`.
+//! The compiler's errors for the `.txt` files. A comment `//~ TEXT @ CODE` there expects an error
+//! on its line, whose message contains `TEXT` and which points at `CODE`.
 //!
 //! This calls `rustc` on the library that Cargo built for this test, so nothing is built again.
 
@@ -18,15 +18,16 @@ fn libraries(folder: &Path) -> Vec<PathBuf> {
     paths
 }
 
-/// Returns each error's line, the code that it points at, and its text.
-fn errors(source: &Path, library: &Path) -> Vec<(usize, String, String)> {
+/// Returns each error's line, the code that it points at, and its text. `source` knows the library
+/// as `name`.
+fn errors(source: &Path, name: &str, library: &Path) -> Vec<(usize, String, String)> {
     let beside_cargo = Path::new(env!("CARGO")).with_file_name("rustc");
     let default = if beside_cargo.exists() { beside_cargo.into() } else { "rustc".into() };
     let output = Command::new(std::env::var_os("RUSTC").unwrap_or(default))
         .args(["--edition=2021", "--crate-type=lib", "--emit=metadata", "--error-format=json"])
         .args(["--crate-name=mistakes", "--out-dir", env!("CARGO_TARGET_TMPDIR")])
         .arg(format!("-Ldependency={}", library.parent().unwrap().display()))
-        .arg(format!("--extern=tachometer={}", library.display()))
+        .arg(format!("--extern={name}={}", library.display()))
         .arg(source)
         .env_remove("CARGO_MANIFEST_DIR")
         .output()
@@ -50,11 +51,29 @@ fn errors(source: &Path, library: &Path) -> Vec<(usize, String, String)> {
 
 #[test]
 fn each_mistake_is_an_error_that_points_at_it() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/it/mistakes.txt");
+    check("mistakes.txt", "tachometer");
+    check("family_mistakes.txt", "tachometer");
+}
+
+#[test]
+fn one_mistake_in_a_struct_of_metrics_is_one_error() {
+    let mut lines = check("single_mistakes.txt", "tachometer");
+    lines.sort_unstable();
+    assert!(lines.is_sorted_by(|a, b| a < b), "a line has several errors: {lines:?}");
+}
+
+#[test]
+fn a_package_without_the_library_is_told_to_name_it() {
+    check("facade_mistakes.txt", "facade");
+}
+
+/// Compares the errors in `file` with its comments, and returns the line of each error.
+fn check(file: &str, name: &str) -> Vec<usize> {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/it").join(file);
     let source = std::fs::read_to_string(&path).unwrap();
     let import_line = 1 + source.lines().position(|line| line.starts_with("use ")).unwrap();
     let libraries = libraries(std::env::current_exe().unwrap().parent().unwrap());
-    let mut attempts = libraries.iter().map(|library| errors(&path, library));
+    let mut attempts = libraries.iter().map(|library| errors(&path, name, library));
     let errors = attempts
         .find(|errors| errors.iter().all(|error| error.0 != import_line))
         .expect("a build of the library has the derives");
@@ -74,4 +93,5 @@ fn each_mistake_is_an_error_that_points_at_it() {
         }
     }
     assert!(failures.is_empty(), "{}", failures.concat());
+    errors.iter().map(|error| error.0).collect()
 }

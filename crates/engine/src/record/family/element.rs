@@ -14,7 +14,8 @@ use tachometer_kernel::slots::SINK;
 /// A handle that a family can contain. Other crates cannot name this trait, which seals it.
 #[diagnostic::on_unimplemented(
     message = "a family cannot contain `{Self}`",
-    note = "write the handle first and the labels second, as in `FamilyOf<Counter, MyLabels>`"
+    note = "write the handle first and the labels second, as in `FamilyOf<Counter, MyLabels>`",
+    note = "a family of summaries is a `SummaryFamily<MyLabels>`"
 )]
 pub trait Element: Sized + 'static {
     const SERIES_KIND: Kind;

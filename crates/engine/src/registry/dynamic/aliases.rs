@@ -121,7 +121,7 @@ impl DynamicFamily {
         series: &Series,
         values: &[Packed<'_>],
     ) -> bool {
-        if !self.has_digests() || !members.has_room_for_key(self.config.limit) {
+        if !self.has_digests() || !members.has_room_for_key(self.limit()) {
             return false;
         }
         let Some(position) = members.position_of(series) else { return false };
@@ -161,7 +161,7 @@ impl DynamicFamily {
                  share a series, but each counts towards the limit of {}; make the labels' `Hash` \
                  cover only what their `Display` shows, and use `None` for an empty value",
                 self.name(),
-                self.config.limit
+                self.limit()
             );
             log_message(Level::Warn, message);
         }

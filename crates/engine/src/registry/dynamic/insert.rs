@@ -181,8 +181,8 @@ impl DynamicFamily {
             return self.get_or_insert(values, texts, purpose);
         }
         let is_adopted = existing.is_some();
-        let has_room_for_key = members.has_room_for_key(self.config.limit);
-        let is_at_limit = members.states.len() >= self.config.limit || !has_room_for_key;
+        let has_room_for_key = members.has_room_for_key(self.limit());
+        let is_at_limit = members.states.len() >= self.limit() || !has_room_for_key;
         let guard = if is_at_limit {
             None
         } else if let Some(series) = existing {

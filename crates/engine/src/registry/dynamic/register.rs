@@ -16,7 +16,7 @@ use crate::registry::{Registry, SlotGuard, Tables};
 use crate::{Definition, Error, Kind};
 use once_cell::race::OnceBox;
 use std::fmt::Debug;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use tachometer_kernel::locks;
 use tachometer_kernel::table::Table;
@@ -161,17 +161,36 @@ impl DynamicFamily {
         Err(Error::Conflict { existing, refused: describe(&self.definition, names, encodings) })
     }
 
+    /// Returns the maximum number of members.
+    pub(super) fn limit(&self) -> usize {
+        match self.later_limit.load(Ordering::Relaxed) {
+            0 => self.config.limit,
+            limit => limit as usize,
+        }
+    }
+
+    /// Replaces the limit. Existing members stay. The caller holds [`locks::setup`].
+    pub(in crate::registry) fn set_limit(&self, limit: usize) {
+        if limit != self.limit() {
+            self.later_limit.store(u32::try_from(limit).unwrap_or(u32::MAX), Ordering::Relaxed);
+            // Relaxed: the next insertion compares with the limit under the lock.
+            self.is_full.store(false, Ordering::Relaxed);
+        }
+    }
+
     /// Logs a warning, once, if a later registration of the family requests a different limit or
     /// expiry.
     fn warn_if_options_differ(&self, requested: Options) {
-        let differs = requested.limit.is_some_and(|limit| limit != self.config.limit)
+        let differs = requested.limit.is_some_and(|limit| limit != self.limit())
             || requested.expire_after.is_some_and(|idle| Some(idle) != self.config.expire_after);
         // Relaxed: under the registry's lock.
         if differs && !self.has_warned.swap(true, Ordering::Relaxed) {
             let message = format!(
                 "ignored `limit` or `expire_after`: the family {:?} is already registered with a \
                  limit of {} and an expiry of {:?}; use the same settings in each registration",
-                self.definition.name, self.config.limit, self.config.expire_after
+                self.definition.name,
+                self.limit(),
+                self.config.expire_after
             );
             log_message(Level::Warn, message);
         }
@@ -223,6 +242,7 @@ impl DynamicFamily {
             removals: Default::default(),
             is_full: AtomicBool::new(false),
             lacks_slots: AtomicBool::new(false),
+            later_limit: AtomicU32::new(0),
             is_overflow_exported: AtomicBool::new(false),
             pending_removals: AtomicU64::new(NO_REMOVALS),
             is_export_pending: AtomicBool::new(false),

@@ -1,0 +1,33 @@
+//! The ways in which other libraries write the bounds of buckets.
+
+use crate::number::canonical_bound;
+
+/// Another library, whose scrapes tachometer's can resemble, so that replacing it changes no
+/// series.
+///
+/// Before version 3, Prometheus stores the labels `le` and `quantile` as they are written, so
+/// `le="1"` and `le="1.0"` are different series.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ClientLibrary {
+    /// The crates `prometheus` and `metrics-exporter-prometheus`. They serve the text format, and
+    /// write bounds as `1`, `0.00001` and `1000000`.
+    Prometheus,
+    /// The crate `prometheus-client`. It serves OpenMetrics without `_created` lines, and writes
+    /// bounds as `1.0`, `0.00001` and `1000000.0`. Requires the `http` feature.
+    #[cfg(feature = "dtoa")]
+    PrometheusClient,
+}
+
+/// Returns the label `le` as `library` writes it, or else in its canonical form.
+pub(crate) fn format_bound(bound: f64, library: Option<ClientLibrary>) -> String {
+    let Some(library) = library.filter(|_| bound.is_finite()) else {
+        return canonical_bound(bound);
+    };
+    match library {
+        ClientLibrary::Prometheus => bound.to_string(),
+        // Its digits often differ from the standard library's in the last place.
+        #[cfg(feature = "dtoa")]
+        ClientLibrary::PrometheusClient => dtoa::Buffer::new().format(bound).to_owned(),
+    }
+}
