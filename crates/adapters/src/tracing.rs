@@ -21,7 +21,7 @@
 //!
 //! | Series | Meaning |
 //! |---|---|
-//! | `tracing_span_duration_seconds{span, …}` | The time from a span's creation until its last exit, recorded in nanoseconds, by span name and the selected fields; the `target` label requires [`Builder::span_targets`] |
+//! | `tracing_span_duration_seconds{span, …}` | The time from a span's creation until [its end](#durations), recorded in nanoseconds, by span name and the selected fields; the `target` label requires [`Builder::span_targets`] |
 //! | `tracing_span_busy_seconds{span, …}` | The time during which the span was entered; requires [`Builder::busy`] |
 //! | `tracing_events_total{level, target}` | The number of events; the `target` label requires [`Builder::targets`] |
 //!
@@ -40,13 +40,17 @@
 //!
 //! # Durations
 //!
-//! A span's duration ends when it was last exited, so it leaves out the tasks that the span has
-//! spawned with spans of their own. It is recorded when the span closes, which `tracing` delays
-//! until its children have closed. Give a long-lived task a span with `parent: None`, so that it
-//! delays nothing. A span that was never entered lasts until it closes.
+//! A span lasts until its last handle is dropped, whether or not it is entered then. A request that
+//! hangs and is cancelled therefore has its whole duration.
 //!
-//! A task that is spawned with `in_current_span()` enters the span again, so it is part of the
-//! duration. A span that was entered once, and is then only held as a `parent:`, ends at that exit.
+//! `tracing` closes a span only after its children, and does not tell a layer when the handle was
+//! dropped. If a child in another task outlives the handle, the span is recorded when that child
+//! closes, and ends with its own work: at its last exit, or with the last child that has run inside it.
+//! A span that was never entered lasts until it closes. Give a spawned task a span with `parent: None`
+//! to avoid this estimate. That also matters if the layer's filter hides the task's span and another
+//! layer enables it, because the task then counts as a part of its parent.
+//!
+//! A task that holds a clone of the span, as with `in_current_span()`, is part of the duration.
 //!
 //! # Exemplars
 //!
@@ -60,11 +64,12 @@
 //!
 //! # Cost
 //!
-//! In addition to the subscriber's own work, a span costs a clock read when it is created and at
-//! each exit, and a lock-free lookup of its series. Its state has its own lock. New spans reuse the
-//! memory of closed ones, so a steady load does not allocate. An event that is counted only by
-//! level costs one [`Counter::inc`](tachometer_engine::Counter::inc).
+//! In addition to the subscriber's own work, a span costs a clock read when it is created and when it
+//! closes, at most one at each exit, and a lock-free lookup of its series. Its state has its own lock.
+//! New spans reuse the memory of closed ones, so a steady load does not allocate. An event that is
+//! counted only by level costs one [`Counter::inc`](tachometer_engine::Counter::inc).
 
+mod ancestry;
 mod open_spans;
 mod span_state;
 
@@ -72,6 +77,7 @@ use super::TraceContext;
 use super::cache::HASHER;
 use super::registrar::{Conversion, Registrar};
 use super::series_cache::{EndFlag, SeriesCache};
+use ancestry::Ancestry;
 use open_spans::{OpenSpans, Place};
 use span_state::{FieldVisitor, SpanKey, SpanState};
 use std::fmt;
@@ -200,7 +206,7 @@ impl Builder {
             registrar.set_limit(limit);
         }
         let nanoseconds = Some(Conversion::time(1.0));
-        let help = "Time from a span's creation until its last exit.";
+        let help = "Time from a span's creation until its end.";
         registrar.describe(Kind::Histogram, DURATION_METRIC, help, nanoseconds);
         let help = "Time during which a span was entered.";
         registrar.describe(Kind::Histogram, BUSY_METRIC, help, nanoseconds);
@@ -287,8 +293,13 @@ impl MetricsLayer {
         Self::builder().build(registry)
     }
 
-    fn record_closed_span(&self, state: &SpanState, trace: Option<TraceContext>) {
-        let total = state.times.duration();
+    fn record_closed_span(
+        &self,
+        state: &SpanState,
+        end: TimerInstant,
+        trace: Option<TraceContext>,
+    ) {
+        let total = state.times.duration_until(end);
         let exemplar = trace.and_then(TraceContext::exemplar);
         let record_duration = |histogram: &Histogram, duration: Duration| match exemplar {
             Some((trace, span)) => {
@@ -327,6 +338,31 @@ impl MetricsLayer {
         }
     }
 
+    fn note_use(&self, id: &Id, time: TimerInstant) {
+        if let Some(place) = self.open_spans.find(id) {
+            place.with(|state| state.times.note_use(time));
+        }
+    }
+
+    /// Tells the parent of a span that closes, and passes on its `end` if that is the parent's work too.
+    #[inline(never)]
+    fn tell_parent<S>(&self, id: &Id, end: Option<TimerInstant>, context: &Context<'_, S>)
+    where
+        S: Subscriber + for<'a> LookupSpan<'a>,
+    {
+        let Some(span) = context.span(id) else { return };
+        let Some(parent) = span.parent() else { return };
+        if let Some(end) = end {
+            self.note_use(&parent.id(), end);
+        }
+        ancestry::release_parent(&span, &parent.id());
+    }
+
+    #[inline]
+    fn reads_fields(&self) -> bool {
+        !self.settings.fields.is_empty() || self.settings.exemplars
+    }
+
     fn field_visitor<'a>(&'a self, place: Place<'a, SpanState>) -> FieldVisitor<'a> {
         FieldVisitor {
             place,
@@ -337,6 +373,7 @@ impl MetricsLayer {
 
     /// Returns the trace that the [`Builder::exemplars_from`] callback gives for a span. Calls it
     /// only while the trace is unknown, and without the span's lock.
+    #[inline]
     fn trace_from_callback(&self, id: &Id, place: &Place<'_, SpanState>) -> Option<TraceContext> {
         let callback = self.settings.trace_callback?;
         place.with(|state| state.trace).or_else(|| {
@@ -348,14 +385,22 @@ impl MetricsLayer {
 
     /// Returns the trace in the `trace_id` and `span_id` fields of a span, or of its nearest
     /// ancestor that has both.
-    fn trace_from_fields<S>(&self, id: &Id, context: &Context<'_, S>) -> Option<TraceContext>
+    fn trace_from_fields<S>(
+        &self,
+        id: &Id,
+        place: &Place<'_, SpanState>,
+        context: &Context<'_, S>,
+    ) -> Option<TraceContext>
     where
         S: Subscriber + for<'a> LookupSpan<'a>,
     {
         if !self.settings.exemplars {
             return None;
         }
-        context.span_scope(id)?.find_map(|ancestor| {
+        if let own @ Some(_) = place.with(|state| state.trace_of_fields()) {
+            return own;
+        }
+        context.span_scope(id)?.skip(1).find_map(|ancestor| {
             self.open_spans.find(&ancestor.id())?.with(|state| state.trace_of_fields())
         })
     }
@@ -401,12 +446,20 @@ impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for MetricsLayer {
         };
         let (metadata, now) = (attributes.metadata(), TimerInstant::now());
         let target = if self.settings.span_targets { metadata.target() } else { "" };
-        place.with(|state| state.reset(metadata.name(), target, self.settings.fields.len(), now));
-        attributes.record(&mut self.field_visitor(place));
+        place.with(|state| {
+            state.reset(metadata.name(), target, self.settings.fields.len(), now);
+            state.ancestry = Ancestry::of_new_span(attributes, id);
+        });
+        if let Some(parent) = attributes.parent() {
+            self.note_use(parent, now);
+        }
+        if self.reads_fields() {
+            attributes.record(&mut self.field_visitor(place));
+        }
     }
 
     fn on_record(&self, id: &Id, record: &Record<'_>, _: Context<'_, S>) {
-        if (!self.settings.fields.is_empty() || self.settings.exemplars)
+        if self.reads_fields()
             && let Some(place) = self.open_spans.find(id)
         {
             record.record(&mut self.field_visitor(place));
@@ -414,6 +467,7 @@ impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for MetricsLayer {
     }
 
     fn on_enter(&self, id: &Id, _: Context<'_, S>) {
+        ancestry::enter(id);
         if self.settings.busy
             && let Some(place) = self.open_spans.find(id)
         {
@@ -423,11 +477,12 @@ impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for MetricsLayer {
     }
 
     fn on_exit(&self, id: &Id, _: Context<'_, S>) {
+        ancestry::exit(id);
         let Some(place) = self.open_spans.find(id) else { return };
-        let now = TimerInstant::now();
         let trace = self.trace_from_callback(id, &place);
         place.with(|state| {
-            state.times.exit(now);
+            state.times.exit(ancestry::is_newest(id));
+            state.ancestry.note_exit();
             state.trace = state.trace.or(trace);
         });
     }
@@ -435,10 +490,17 @@ impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for MetricsLayer {
     fn on_close(&self, id: Id, context: Context<'_, S>) {
         let Some(place) = self.open_spans.find(&id) else { return };
         let trace = self.trace_from_callback(&id, &place);
-        let trace = trace.or_else(|| self.trace_from_fields(&id, &context));
+        let trace = trace.or_else(|| self.trace_from_fields(&id, &place, &context));
         // Nothing else uses a span that closes, so its lock can be held while it is recorded.
-        place.with(|state| self.record_closed_span(state, trace));
+        let (end, ancestry) = place.with(|state| {
+            let end = state.times.end(ancestry::was_kept_open(&id));
+            self.record_closed_span(state, end, trace);
+            (end, state.ancestry)
+        });
         place.release();
+        if ancestry.concerns_parent() {
+            self.tell_parent(&id, ancestry.is_part_of_parent().then_some(end), &context);
+        }
     }
 
     fn on_event(&self, event: &Event<'_>, _: Context<'_, S>) {

@@ -1,10 +1,12 @@
 //! What a layer knows about an open span: its times, the values of its fields, and its trace.
 
+use super::ancestry::Ancestry;
 use super::open_spans::Place;
 use crate::TraceContext;
 use crate::trace::parse_hex;
 use std::cell::Cell;
 use std::fmt::{self, Write as _};
+use std::hash::{Hash, Hasher};
 use std::time::Duration;
 use tachometer_engine::adapter::TimerInstant;
 use tachometer_engine::limits::MAX_LABEL_VALUE_BYTES;
@@ -21,6 +23,7 @@ thread_local! {
 pub(super) struct SpanState {
     pub(super) key: SpanKey,
     pub(super) times: Times,
+    pub(super) ancestry: Ancestry,
     /// The trace that the application's callback returned.
     pub(super) trace: Option<TraceContext>,
     /// The value of the field `trace_id`.
@@ -30,7 +33,7 @@ pub(super) struct SpanState {
 }
 
 /// The label values that identify a span's series.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct SpanKey {
     pub(super) name: &'static str,
     /// Empty unless the target is a label.
@@ -39,11 +42,37 @@ pub(super) struct SpanKey {
     pub(super) values: Vec<String>,
 }
 
+impl PartialEq for SpanKey {
+    #[inline]
+    fn eq(&self, other: &SpanKey) -> bool {
+        // The spans of one callsite share their strings, which then need not be read.
+        let is_same = |a: &str, b: &str| std::ptr::eq(a, b) || a == b;
+        is_same(self.name, other.name)
+            && is_same(self.target, other.target)
+            && self.values == other.values
+    }
+}
+
+impl Hash for SpanKey {
+    #[inline]
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        hasher.write(self.name.as_bytes());
+        if !self.target.is_empty() {
+            hasher.write(self.target.as_bytes());
+        }
+        for value in &self.values {
+            value.hash(hasher);
+        }
+    }
+}
+
 /// When a span was created, entered and exited.
 #[derive(Default)]
 pub(super) struct Times {
     created_at: Option<TimerInstant>,
-    last_exit: Option<TimerInstant>,
+    /// The last time at which its owner is known to have used it.
+    last_used_at: Option<TimerInstant>,
+    has_exited: bool,
     /// When the current busy period began, or `None` while the span is not entered.
     busy_since: Option<TimerInstant>,
     /// How many times the span is currently entered. Several threads may be in a span at once.
@@ -81,9 +110,16 @@ impl Times {
         self.busy_since.get_or_insert(now);
     }
 
-    pub(super) fn exit(&mut self, now: TimerInstant) {
-        // Threads that exit at once can get here in another order than they read the clock.
-        self.last_exit = self.last_exit.max(Some(now));
+    /// `is_newest` tells that this thread has created no span since this one.
+    #[inline]
+    pub(super) fn exit(&mut self, is_newest: bool) {
+        self.has_exited = true;
+        // A span without children lasts until it closes, so it needs no clock read here.
+        if is_newest && self.last_used_at.is_none() && self.busy_since.is_none() {
+            return;
+        }
+        let now = TimerInstant::now();
+        self.note_use(now);
         self.depth = self.depth.saturating_sub(1);
         if self.depth == 0
             && let Some(busy_since) = self.busy_since.take()
@@ -92,10 +128,23 @@ impl Times {
         }
     }
 
-    /// The duration of a span that closes now. A span closes only after its children, so the time
-    /// of the close would include any task that the span has spawned.
-    pub(super) fn duration(&self) -> Duration {
-        let end = self.last_exit.unwrap_or_else(TimerInstant::now);
+    #[inline]
+    pub(super) fn note_use(&mut self, time: TimerInstant) {
+        self.last_used_at = self.last_used_at.max(Some(time));
+    }
+
+    /// The end of a span that closes now. If a child has kept it open, the time of the close would
+    /// include a task that the span has spawned.
+    #[inline]
+    pub(super) fn end(&self, was_kept_open: bool) -> TimerInstant {
+        match self.last_used_at {
+            Some(last_used_at) if was_kept_open && self.has_exited => last_used_at,
+            _ => TimerInstant::now(),
+        }
+    }
+
+    #[inline]
+    pub(super) fn duration_until(&self, end: TimerInstant) -> Duration {
         end.duration_since(self.created_at.unwrap_or(end))
     }
 }

@@ -1,6 +1,8 @@
 //! The `tracing` layer beside other layers, spawned tasks, the `log` crate and faulty callbacks.
 
+use std::cell::Cell;
 use std::fmt;
+use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -8,7 +10,7 @@ use tachometer::facade::tracing::{Builder, MetricsLayer};
 use tachometer::{Registry, TimerClock};
 use test_support::{manual_engine, run_isolated};
 use tracing::subscriber::with_default;
-use tracing::{Instrument as _, Level, Subscriber, field, info_span};
+use tracing::{Instrument as _, Level, Span, Subscriber, field, info_span};
 use tracing_subscriber::filter::LevelFilter;
 use tracing_subscriber::layer::{Context, SubscriberExt as _};
 use tracing_subscriber::{Layer, registry};
@@ -118,6 +120,101 @@ fn a_duration_leaves_out_spawned_tasks() {
         for (span, seconds) in [("request", 2), ("mail", 60), ("held", 100)] {
             let sum = now.histogram_with(DURATION, &[("span", span)]).unwrap().sum();
             assert_eq!(sum, seconds * 1_000_000_000, "{span}");
+        }
+    });
+}
+
+/// Runs `work`, which moves the clock to a second by calling its argument. Returns the seconds that
+/// the span `request` has lasted.
+fn seconds_of_request(work: impl FnOnce(&dyn Fn(u64))) -> u64 {
+    let now = Rc::new(Cell::new(0));
+    let _clock = TimerClock::install({
+        let now = now.clone();
+        move || Duration::from_secs(now.get())
+    });
+    let metrics = record(MetricsLayer::builder(), || work(&|second| now.set(second)));
+    let snapshot = manual_engine(&metrics).refresh();
+    let spans = snapshot.histogram_with(DURATION, &[("span", "request")]).unwrap();
+    assert_eq!(spans.count(), 1);
+    (spans.sum() / 1_000_000_000) as u64
+}
+
+/// Returns a new span that has been entered once.
+fn polled(span: Span) -> Span {
+    span.in_scope(|| {});
+    span
+}
+
+#[test]
+fn a_span_lasts_until_its_owner_drops_it_without_entering_it() {
+    run_isolated(|| {
+        let alone = seconds_of_request(|at| {
+            let _request = polled(info_span!("request"));
+            at(5);
+        });
+        assert_eq!(alone, 5);
+
+        // `instrument` enters its span when it is dropped, and other owners do not.
+        for (is_child_first, is_child_entered) in [(true, true), (false, true), (false, false)] {
+            let seconds = seconds_of_request(|at| {
+                let request = info_span!("request");
+                let query = request.in_scope(|| polled(info_span!("query")));
+                at(5);
+                let _request = is_child_first.then_some(request);
+                if is_child_entered {
+                    query.in_scope(|| {});
+                }
+                drop(query);
+            });
+            assert_eq!(seconds, 5, "{is_child_first} {is_child_entered}");
+        }
+
+        let after_its_task = seconds_of_request(|at| {
+            let request = info_span!("request");
+            let task = request.in_scope(|| info_span!("task"));
+            at(1);
+            drop(polled(task));
+            at(5);
+        });
+        assert_eq!(after_its_task, 5);
+    });
+}
+
+#[test]
+fn a_span_that_a_task_keeps_open_lasts_as_long_as_its_own_work() {
+    run_isolated(|| {
+        for is_task_of_handler in [true, false] {
+            let seconds = seconds_of_request(|at| {
+                let request = info_span!("request");
+                let (handler, task) = request.in_scope(|| {
+                    let handler = polled(info_span!("handler"));
+                    let parent = if is_task_of_handler { &handler } else { &request };
+                    let task = parent.in_scope(|| info_span!("task"));
+                    (handler, task)
+                });
+                task.in_scope(|| {});
+                at(5);
+                drop((polled(handler), request));
+                at(60);
+                drop(polled(task));
+            });
+            assert_eq!(seconds, 5, "{is_task_of_handler}");
+        }
+
+        for has_explicit_parent in [true, false] {
+            let seconds = seconds_of_request(|at| {
+                let request = info_span!("request").entered();
+                let job = match has_explicit_parent {
+                    true => info_span!(parent: &request, "job"),
+                    false => info_span!("job"),
+                };
+                at(2);
+                drop(request);
+                let _worker = info_span!("worker").entered();
+                job.in_scope(|| at(60));
+                drop(job);
+            });
+            assert_eq!(seconds, 2, "{has_explicit_parent}");
         }
     });
 }
