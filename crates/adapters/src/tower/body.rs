@@ -19,6 +19,7 @@ impl<S> tower_layer::Layer<S> for BodyLayer {
     type Service = BodyService<S>;
 
     fn layer(&self, inner: S) -> BodyService<S> {
+        self.0.routes.settings.series.identity.placement.note_service::<S>();
         BodyService { inner, layer: self.0.clone() }
     }
 }

@@ -2,16 +2,16 @@
 //!
 //! [`HttpService`](super::HttpService) accepts any body type and returns the same one, so it cannot
 //! wrap bodies in general. The body types of axum and tonic are an exception, because a wrapped
-//! body can be boxed into the original type again.
+//! body can be boxed into the original type again. So is tonic's body inside tonic's interceptor.
 
 use super::body::FollowedBody;
-use super::request::{InFlightRequest, UploadState};
+use super::request::InFlightRequest;
+use super::upload::UploadState;
 use http::Response;
 use http_body::{Body, Frame, SizeHint};
 use std::any::TypeId;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::task::{Context, Poll};
 
 /// Ends `in_flight`, or arranges for it to be recorded when the body of `response` ends. Returns `false`
@@ -36,20 +36,30 @@ pub(super) fn track_body<R>(
         }
         return true;
     }
+    #[cfg(feature = "tonic")]
+    if let Some(response) = cast(response) {
+        intercepted::track_body(response, in_flight);
+        return true;
+    }
     false
 }
 
 /// If a request has a `body` of axum's or tonic's type, returns a state that follows that body.
 #[inline]
-pub(super) fn watch_upload<B>(body: &mut B) -> Option<Arc<UploadState>> {
+pub(super) fn watch_upload<B>(body: &mut B, is_grpc: bool) -> Option<Arc<UploadState>> {
     #[cfg(feature = "axum")]
     if let Some(body) = cast(body) {
         // `Body::new` wraps an error again.
-        return Upload::watch(body, axum::Error::into_inner, axum::body::Body::new);
+        return Upload::watch(body, is_grpc, axum::Error::into_inner, axum::body::Body::new);
     }
     #[cfg(feature = "tonic")]
     if let Some(body) = cast(body) {
-        return Upload::watch(body, |status: tonic::Status| status, tonic::body::Body::new);
+        return Upload::watch(
+            body,
+            is_grpc,
+            |status: tonic::Status| status,
+            tonic::body::Body::new,
+        );
     }
     None
 }
@@ -65,13 +75,14 @@ impl<B: Body + Default, E> Upload<B, E> {
     #[inline]
     fn watch(
         body: &mut B,
+        is_grpc: bool,
         unwrap_error: fn(B::Error) -> E,
         boxed: fn(Self) -> B,
     ) -> Option<Arc<UploadState>> {
         if body.is_end_stream() {
             return None;
         }
-        let state = Arc::<UploadState>::default();
+        let state = Arc::new(UploadState::new(is_grpc));
         *body = boxed(Upload { body: std::mem::take(body), state: state.clone(), unwrap_error });
         Some(state)
     }
@@ -86,11 +97,8 @@ impl<B: Body + Unpin, E> Body for Upload<B, E> {
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<B::Data>, E>>> {
         let polled = Pin::new(&mut self.body).poll_frame(context);
-        self.state.is_pending.store(polled.is_pending(), Ordering::Relaxed);
-        polled.map_err(|error| {
-            self.state.has_failed.store(true, Ordering::Relaxed);
-            (self.unwrap_error)(error)
-        })
+        self.state.note_poll(&polled);
+        polled.map_err(self.unwrap_error)
     }
 
     fn is_end_stream(&self) -> bool {
@@ -137,6 +145,8 @@ impl WithoutLifetimes for axum::body::Body {}
 impl WithoutLifetimes for tonic::body::Body {}
 #[cfg(feature = "tonic")]
 impl WithoutLifetimes for tonic::Status {}
+#[cfg(feature = "tonic")]
+impl WithoutLifetimes for tonic::service::interceptor::ResponseBody<tonic::body::Body> {}
 impl<B: WithoutLifetimes> WithoutLifetimes for Response<B> {}
 
 /// Returns `value` as a `U` if `T` is `U`. Unlike `Any::downcast_mut`, this does not require
@@ -149,6 +159,56 @@ fn cast<T, U: WithoutLifetimes>(value: &mut T) -> Option<&mut U> {
         // they are the same type.
         unsafe { &mut *std::ptr::from_mut(value).cast::<U>() }
     })
+}
+
+#[cfg(feature = "tonic")]
+mod intercepted {
+    use super::{Context, FollowedBody, InFlightRequest, Poll, Response};
+    use crate::tower::request::start_streaming;
+    use http::Request;
+    use std::convert::Infallible;
+    use std::future::{Ready, ready};
+    use std::pin::pin;
+    use std::task::Waker;
+    use tonic::body::Body;
+    use tonic::service::interceptor::{InterceptedService, ResponseBody};
+    use tower_service::Service;
+
+    pub(super) fn track_body(
+        response: &mut Response<ResponseBody<Body>>,
+        in_flight: &mut Option<InFlightRequest>,
+    ) {
+        if let streaming @ Some(_) = start_streaming(in_flight, response) {
+            let inner = std::mem::replace(response.body_mut(), wrap(Body::empty()));
+            *response.body_mut() = wrap(Body::new(FollowedBody { inner, streaming }));
+        }
+    }
+
+    /// Passes `body` through an interceptor, because `ResponseBody` has no public constructor.
+    fn wrap(body: Body) -> ResponseBody<Body> {
+        let response = InterceptedService::new(Respond(body), Ok).call(Request::new(()));
+        match pin!(response).poll(&mut Context::from_waker(Waker::noop())) {
+            Poll::Ready(Ok(response)) => response.into_body(),
+            _ => unreachable!("an interceptor is synchronous, and `Respond` is ready"),
+        }
+    }
+
+    /// A service that responds with this body.
+    struct Respond(Body);
+
+    impl Service<Request<()>> for Respond {
+        type Response = Response<Body>;
+        type Error = Infallible;
+        type Future = Ready<Result<Response<Body>, Infallible>>;
+
+        fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
+            Poll::Ready(Ok(()))
+        }
+
+        fn call(&mut self, _: Request<()>) -> Self::Future {
+            ready(Ok(Response::new(std::mem::take(&mut self.0))))
+        }
+    }
 }
 
 #[cfg(feature = "axum")]

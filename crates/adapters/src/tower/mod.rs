@@ -50,7 +50,7 @@
 //!
 //! | `result` | Request |
 //! |---|---|
-//! | not counted | It is for a route [without alerts](HttpLayer::without_alerts) or for tachometer's own router, comes from a canary, or calls an unknown gRPC method. Or it fails after its upload has broken off, or is dropped while the handler waits for the upload |
+//! | not counted | It is for a route [without alerts](HttpLayer::without_alerts) or for tachometer's own router, comes from a canary, or calls an unknown gRPC method. Or it fails after its upload has broken off, or is dropped or gets 408 or 504 while the handler waits for the [upload](#uploads) |
 //! | `error` | It has a 5xx status, or the service fails or panics |
 //! | `late` | It has the status 408, or its head or its cancellation comes after the route's [latency](HttpLayer::latency) or at its `grpc-timeout` |
 //! | `cancelled` | It is dropped before the head |
@@ -64,25 +64,42 @@
 //! # Bodies
 //!
 //! A request ends when its response body ends. [`HttpLayer`] tracks a body to its end if the body
-//! has axum's type (with the `axum` feature) or tonic's type (with the `tonic` feature). For any
-//! other type, use [`HttpLayer::follow_bodies`]; otherwise the request ends when the response head
-//! (the status and headers) is ready. If a body is dropped without having been read, an HTTP
-//! request is counted with the status of its response, and a gRPC call is counted as cancelled.
-//! The layer sees that an upload has broken off only if the request's body has one of the two types.
+//! has axum's type (with the `axum` feature) or tonic's type, also inside one of tonic's interceptors
+//! (with the `tonic` feature). Many layers change that type, such as tower-http's for tracing and
+//! compression. For any other type, use [`HttpLayer::follow_bodies`]. Otherwise the request ends when
+//! the response head (the status and headers) is ready, and the layer logs one warning, unless the
+//! type is one that holds a whole body, such as `String` or `Full`.
+//!
+//! If a body is dropped without having been read, an HTTP request is counted with the status of its
+//! response, and a gRPC call is counted as cancelled.
+//!
+//! # Uploads
+//!
+//! The time in which a handler waits for the body of its request is the client's. It is part of the
+//! duration, but does not make the request late or overdue. A call that misses its `grpc-timeout` is
+//! not counted if its upload has taken most of the time. The layer sees this only if the request's body
+//! has axum's or tonic's type. If another task reads the body, a slow upload still makes a request late.
+//!
+//! A gRPC client that has sent a message may be waiting for an answer with its input open. Such a call
+//! can be overdue, and its timeouts count. It is left out only if it is dropped while the handler itself
+//! waits for the next message and has not returned its response: that is how a stalled upload looks.
 //!
 //! # gRPC
 //!
 //! The layer reads `grpc-status` from the headers and the trailers. The `status` label is the HTTP
 //! equivalent of the code, such as 503 for `UNAVAILABLE` and 404 for `NOT_FOUND`, so an alert on
 //! `status=~"5.."` covers gRPC too. A gRPC response that ends without a status counts as `UNKNOWN`.
-//! A call that is dropped after nine tenths of its `grpc-timeout` counts as `DEADLINE_EXCEEDED`. With the
-//! `tonic` feature, an error that is a `tonic::Status`, also in a `BoxError`, counts with its code.
+//! A call that is dropped after nine tenths of its `grpc-timeout` counts as `DEADLINE_EXCEEDED`. A stream
+//! that has had a message and is dropped after eleven tenths counts as cancelled, because its client has not
+//! enforced the deadline. With the `tonic` feature, an error that is a `tonic::Status`, also in a `BoxError`,
+//! counts with its code.
 //! [`HttpLayer::grpc_methods`] labels calls with their method.
 //!
 //! # Cost
 //!
 //! A request costs two clock reads and the lookup of its route. It takes a lock only to create a series.
 //! A response with an axum or tonic body adds one allocation, and a request with one adds two.
+//! If a request can be late, each wait for its upload adds two clock reads.
 //! Exemplars add the parsing of a header and a few nanoseconds for recording.
 
 mod body;
@@ -91,11 +108,13 @@ mod boxed;
 mod grpc;
 mod head;
 mod nesting;
+mod placement;
 mod request;
 mod route;
 mod routes;
 mod series;
 mod service;
+mod upload;
 
 pub use body::{BodyFuture, BodyLayer, BodyService, FollowedBody};
 pub use service::{HttpFuture, HttpService};
@@ -248,12 +267,12 @@ impl HttpLayer {
     }
 
     /// States within which time `route` responds to `method`. A request is late if the head of its
-    /// response takes longer, and hangs while it waits beyond that time. The body of the response may
-    /// take any time.
+    /// response takes longer, and hangs while it waits beyond that time. The [upload](self#uploads)
+    /// and the body of the response may take any time.
     ///
     /// `route` is the exact value of the label, such as `/users/{id}`. Only the ingests of an event
     /// store have a latency by default. `None` states that the route may take any time, as a long poll or a
-    /// large upload does. Its errors still count, but its cancellations and deadlines do not.
+    /// gRPC client's stream does. Its errors still count, but its cancellations and deadlines do not.
     ///
     /// ```
     /// use http::Method;

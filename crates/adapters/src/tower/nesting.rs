@@ -46,6 +46,13 @@ pub(super) fn unless_counted(route: RouteRef) -> Option<RouteRef> {
     None
 }
 
+/// Whether this thread runs the code that produces the head of a response.
+#[cfg(any(feature = "axum", feature = "tonic"))]
+#[inline]
+pub(super) fn is_in_service() -> bool {
+    OUTER.get().is_some()
+}
+
 /// Exists while the service of a request is running, and holds the request around that one.
 pub(super) struct Running(Option<Outer>);
 
@@ -61,11 +68,15 @@ impl Running {
         })))
     }
 
-    /// Returns the route that an inner layer has handed over.
+    /// Returns whether an inner layer has handed over a route.
     #[inline]
-    pub(super) fn end(self) -> Option<RouteRef> {
-        if OUTER.get()?.has_better_route { HANDED_OVER.try_with(Cell::take).ok()? } else { None }
+    pub(super) fn end(self) -> bool {
+        OUTER.get().is_some_and(|outer| outer.has_better_route)
     }
+}
+
+pub(super) fn take_handed_over() -> Option<RouteRef> {
+    HANDED_OVER.try_with(Cell::take).ok()?
 }
 
 impl Drop for Running {

@@ -3,13 +3,14 @@
 use super::grpc::{Code, Protocol};
 use super::head::{RequestHead, ResponseHead};
 use super::nesting::{self, Running};
+use super::placement::is_in_memory;
 use super::route::{Key, OTHER, Stated, UNMATCHED, UNREADY, has_wildcard};
 use super::routes::RouteRef;
 use super::series::{Durations, Outcome};
+use super::upload::UploadState;
 use super::{HttpLayer, TraceContext};
 use http::{HeaderMap, Method, Request, Response, StatusCode};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tachometer_engine::adapter::record_duration_with_exemplar;
 use tachometer_engine::adapter::refs::Ref;
@@ -19,6 +20,10 @@ use tachometer_support::own_requests::{self, OwnResponse};
 /// The percentage of its `grpc-timeout` after which a cancelled call has exceeded its deadline. The client's
 /// timer starts before the call arrives.
 const DEADLINE_PERCENT: u64 = 90;
+
+/// A client that reads a stream beyond this percentage of its `grpc-timeout` does not enforce it. tonic's
+/// client applies it only to the head.
+const UNENFORCED_PERCENT: u64 = 110;
 
 /// How far a request has come, which determines what is recorded if it is dropped.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -44,13 +49,6 @@ enum Verdict {
     Final,
 }
 
-/// What the last poll of a request's body has returned. Relaxed: whatever passes that result on also orders this.
-#[derive(Default)]
-pub(super) struct UploadState {
-    pub(super) is_pending: AtomicBool,
-    pub(super) has_failed: AtomicBool,
-}
-
 /// Exists while the wrapped service's code is running.
 pub(super) struct InService {
     running: Running,
@@ -68,6 +66,8 @@ pub(super) struct InFlightRequest {
     timeout_ns: u64,
     trace: Option<TraceContext>,
     pub(super) upload: Option<Arc<UploadState>>,
+    #[cfg(any(feature = "axum", feature = "tonic"))]
+    pub(super) is_grpc: bool,
     /// Whether any of the response's body has been sent.
     has_sent_data: bool,
     /// Whether it comes from a canary, or is for one of tachometer's endpoints.
@@ -93,6 +93,8 @@ impl InFlightRequest {
             timeout_ns: timeout_ns.unwrap_or(u64::MAX),
             trace: layer.trace.and_then(|trace_of| trace_of(headers, request.extensions())),
             upload: None,
+            #[cfg(any(feature = "axum", feature = "tonic"))]
+            is_grpc: protocol == Protocol::Grpc,
             has_sent_data: false,
             is_own: is_from_canary,
             phase: Phase::InService,
@@ -111,13 +113,56 @@ impl InFlightRequest {
     #[inline]
     pub(super) fn leave_service(&mut self, entered: InService) {
         self.phase = Phase::Waiting;
-        if let Some(route) = entered.running.end() {
+        if entered.running.end() {
+            self.take_better_route();
+        }
+        if own_requests::begun() != entered.own_requests {
+            self.mark_as_own();
+        }
+    }
+
+    #[cold]
+    fn take_better_route(&mut self) {
+        if let Some(route) = nesting::take_handed_over() {
             self.waiting = if self.is_own { None } else { route.start_waiting() };
             self.route = route;
         }
-        if own_requests::begun() != entered.own_requests {
-            (self.is_own, self.waiting) = (true, None);
+    }
+
+    #[cold]
+    fn mark_as_own(&mut self) {
+        (self.is_own, self.waiting) = (true, None);
+    }
+
+    /// Called when the service is pending. If it waits for the upload, the time is the client's.
+    #[inline]
+    pub(super) fn begin_wait_for_upload(&mut self) {
+        if let Some(upload) = &self.upload
+            && upload.note_pending_service()
+            && self.can_be_late()
+        {
+            upload.begin_wait(self.started_at.elapsed_ns());
+            if !upload.may_await_answer() {
+                self.waiting = None;
+            }
         }
+    }
+
+    /// Called before each poll of the service, so that a poll that blocks can be overdue.
+    pub(super) fn end_wait_for_upload(&mut self) {
+        if let Some(upload) = &self.upload
+            && upload.is_waiting()
+            && self.can_be_late()
+        {
+            upload.end_wait(self.started_at.elapsed_ns());
+            if self.waiting.is_none() && !self.is_own {
+                self.waiting = self.route.start_waiting();
+            }
+        }
+    }
+
+    fn can_be_late(&self) -> bool {
+        self.timeout_ns != u64::MAX || matches!(self.route.stated, Some(Stated::Latency(_)))
     }
 
     #[inline]
@@ -129,8 +174,24 @@ impl InFlightRequest {
     /// Ends the request with the status in the head of its response.
     #[inline]
     pub(super) fn end_at_head<R>(&mut self, response: &Response<R>) {
-        let code = self.read_head(response).code;
-        self.end_with(response.status(), code);
+        let (status, head) = (response.status(), self.read_head(response));
+        // The status of a gRPC call is in its body, whatever the type of that.
+        if (head.protocol != Protocol::Http || !is_in_memory::<R>())
+            && head.length != Some(0)
+            && !self.ends_at_head(status, &head)
+        {
+            let route = &*self.route;
+            route.series.identity.placement.note_unfollowed::<R>(route.method, &route.name);
+        }
+        self.end_with(status, head.code);
+    }
+
+    #[inline]
+    fn ends_at_head(&self, status: StatusCode, head: &ResponseHead) -> bool {
+        self.route.method == "HEAD"
+            || status.is_informational()
+            || matches!(status, StatusCode::NO_CONTENT | StatusCode::NOT_MODIFIED)
+            || head.code.is_some()
     }
 
     #[inline]
@@ -149,10 +210,7 @@ impl InFlightRequest {
         response: &Response<R>,
     ) -> Option<Progress> {
         let (status, head) = (response.status(), self.read_head(response));
-        let has_no_body = self.route.method == "HEAD"
-            || status.is_informational()
-            || matches!(status, StatusCode::NO_CONTENT | StatusCode::NOT_MODIFIED);
-        if has_no_body || head.code.is_some() {
+        if self.ends_at_head(status, &head) {
             self.end_with(status, head.code);
             return None;
         }
@@ -168,7 +226,7 @@ impl InFlightRequest {
     /// Counts the outcome that the head of the response shows, because its body may take any time.
     pub(super) fn into_streaming(mut self, progress: Progress) -> Streaming {
         let Progress { status, protocol, .. } = progress;
-        self.count(Outcome::of_status(status.as_str()), self.started_at.elapsed_ns());
+        self.count(self.outcome_of(status.as_str()), self.started_at.elapsed_ns());
         self.phase =
             if protocol == Protocol::Grpc { Phase::Waiting } else { Phase::Unread(status) };
         Streaming { in_flight: self, progress }
@@ -176,12 +234,11 @@ impl InFlightRequest {
 
     /// Records the request as completed, with `status` as its label value.
     pub(super) fn end(&mut self, status: &str) {
-        let outcome = Outcome::of_status(status);
-        if self.is_blamed_on_upload(outcome) {
-            return self.end_as_dropped("cancelled");
+        if self.is_blamed_on_upload(status) {
+            return self.end_with_broken_upload();
         }
         let elapsed_ns = self.started_at.elapsed_ns();
-        self.count(outcome, elapsed_ns);
+        self.count(self.outcome_of(status), elapsed_ns);
         self.record_completed(status, elapsed_ns);
     }
 
@@ -199,15 +256,20 @@ impl InFlightRequest {
     #[cold]
     fn end_as_dropped(&mut self, reason: &str) {
         let elapsed_ns = self.started_at.elapsed_ns();
-        self.count(Outcome::of_status(reason), elapsed_ns);
+        self.count(self.outcome_of(reason), elapsed_ns);
         self.record(&self.route.series.dropped, reason, elapsed_ns);
         self.finish();
     }
 
+    #[cold]
+    fn end_with_broken_upload(&mut self) {
+        self.count(Outcome::Unjudged, self.started_at.elapsed_ns());
+        self.end_as_dropped("cancelled");
+    }
+
     fn end_grpc_call(&mut self, code: Code) {
-        let outcome = Outcome::of_status(code.http_status());
-        if self.is_blamed_on_upload(outcome) {
-            return self.end_as_dropped("cancelled");
+        if self.is_blamed_on_upload(code.http_status()) {
+            return self.end_with_broken_upload();
         }
         let elapsed_ns = self.started_at.elapsed_ns();
         if code == Code::UNIMPLEMENTED {
@@ -221,7 +283,11 @@ impl InFlightRequest {
                 self.verdict = Verdict::Final;
             }
         }
-        self.count(outcome, elapsed_ns);
+        self.count(self.outcome_of(code.http_status()), elapsed_ns);
+        self.record_grpc_call(code, elapsed_ns);
+    }
+
+    fn record_grpc_call(&mut self, code: Code, elapsed_ns: u64) {
         if let Some(calls) = &self.route.series.grpc {
             calls.at([&self.route.name, code.name()]).inc();
         }
@@ -230,25 +296,28 @@ impl InFlightRequest {
 
     /// Whether the request has failed after its client had left in the middle of an upload.
     #[inline]
-    fn is_blamed_on_upload(&self, outcome: Outcome) -> bool {
-        outcome == Outcome::Failed
-            && self.upload.as_ref().is_some_and(|it| it.has_failed.load(Ordering::Relaxed))
+    fn is_blamed_on_upload(&self, status: &str) -> bool {
+        self.upload.as_ref().is_some_and(|upload| upload.has_failed())
+            && Outcome::of_status(status) == Outcome::Failed
     }
 
-    /// Whether the client has left in the middle of an upload. It was not waiting for the service then.
+    /// Returns what `status` has meant for the client, which is nothing if its own upload has caused it.
     #[inline]
-    fn has_left_upload(&self, outcome: Outcome) -> bool {
-        let is_unfinished = |upload: &Arc<UploadState>| {
-            upload.is_pending.load(Ordering::Relaxed) || upload.has_failed.load(Ordering::Relaxed)
-        };
-        self.is_blamed_on_upload(outcome)
-            || (outcome == Outcome::Cancelled && self.upload.as_ref().is_some_and(is_unfinished))
+    fn outcome_of(&self, status: &str) -> Outcome {
+        let outcome = Outcome::of_status(status);
+        let Some(upload) = &self.upload else { return outcome };
+        let has_timed_out = self.verdict == Verdict::Open && matches!(status, "408" | "504");
+        let has_given_up =
+            outcome == Outcome::Cancelled || (has_timed_out && !upload.may_await_answer());
+        if (has_given_up && upload.is_stalled()) || self.is_blamed_on_upload(status) {
+            return Outcome::Unjudged;
+        }
+        outcome
     }
 
     /// Counts what the client has experienced, unless that is known already. `outcome` ignores the time.
     #[inline]
     fn count(&mut self, outcome: Outcome, elapsed_ns: u64) {
-        let outcome = if self.has_left_upload(outcome) { Outcome::Unjudged } else { outcome };
         let is_news = match self.verdict {
             Verdict::Open => true,
             Verdict::Served => outcome == Outcome::Failed,
@@ -284,8 +353,24 @@ impl InFlightRequest {
         } else {
             self.timeout_ns
         };
-        let is_late = elapsed_ns >= deadline_ns || Duration::from_nanos(elapsed_ns) > latency;
-        if is_late { Outcome::Late } else { outcome }
+        let waited_ns = self.upload.as_ref().map_or(0, |upload| upload.waited_ns());
+        let own_ns = elapsed_ns.saturating_sub(waited_ns);
+        if Duration::from_nanos(own_ns) > latency {
+            Outcome::Late
+        } else if elapsed_ns < deadline_ns {
+            outcome
+        } else if own_ns >= waited_ns {
+            Outcome::Late
+        } else {
+            // The client has spent most of the time until its deadline on the upload.
+            Outcome::Unjudged
+        }
+    }
+
+    /// Whether a call that is dropped at this age is dropped because of its deadline.
+    fn is_at_deadline(&self, elapsed_ns: u64) -> bool {
+        let latest_ns = (self.timeout_ns / 100).saturating_mul(UNENFORCED_PERCENT);
+        elapsed_ns >= self.earliest_deadline_ns() && !(self.has_sent_data && elapsed_ns > latest_ns)
     }
 
     fn earliest_deadline_ns(&self) -> u64 {
@@ -344,14 +429,14 @@ impl InFlightRequest {
             Phase::Unread(status) => self.end(status.as_str()),
             Phase::InService => self.end_as_dropped("panicked"),
             // tonic enforces a deadline outside all layers, by dropping the call.
-            Phase::Waiting if self.started_at.elapsed_ns() >= self.earliest_deadline_ns() => {
+            Phase::Waiting if self.is_at_deadline(self.started_at.elapsed_ns()) => {
                 // tonic sends the head of a stream before its first message exists.
                 if self.verdict == Verdict::Served && !self.has_sent_data {
                     self.verdict = Verdict::Open;
                 }
-                self.count(Outcome::Cancelled, self.started_at.elapsed_ns());
-                self.verdict = Verdict::Final;
-                self.end_grpc_call(Code::DEADLINE_EXCEEDED);
+                let elapsed_ns = self.started_at.elapsed_ns();
+                self.count(self.outcome_of("cancelled"), elapsed_ns);
+                self.record_grpc_call(Code::DEADLINE_EXCEEDED, elapsed_ns);
             }
             Phase::Waiting => self.end_as_dropped("cancelled"),
         }

@@ -34,7 +34,7 @@ pub(super) struct Key<'a> {
 impl Key<'_> {
     #[inline]
     pub(super) fn hash(self, series: &Series) -> u64 {
-        series.identity.0.hash_one((self.method, self.name))
+        series.identity.hasher.hash_one((self.method, self.name))
     }
 }
 
@@ -137,6 +137,9 @@ impl Route {
 
     #[inline]
     pub(super) fn count(&self, outcome: Outcome) {
+        if self.is_unmatched && outcome == Outcome::Served {
+            self.series.identity.placement.note_unmatched();
+        }
         let Some(judged) = &self.series.judged else { return };
         // The rule only needs mistakes to explain cancellations. Until there is one, they take no series.
         if outcome.is_fault_of_client() {

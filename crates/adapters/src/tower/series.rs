@@ -1,5 +1,6 @@
 //! The series that a layer records in.
 
+use super::placement::Placement;
 use foldhash::fast::RandomState;
 use std::sync::Arc;
 use tachometer_catalogue::event_store::RouteMetrics;
@@ -67,9 +68,12 @@ pub(super) struct Series {
 }
 
 /// All layers that count their requests in one family share this, so its address tells them from others.
-/// They hash their routes with it.
 #[derive(Default)]
-pub(super) struct Identity(pub(super) RandomState);
+pub(super) struct Identity {
+    /// They hash their routes with this.
+    pub(super) hasher: RandomState,
+    pub(super) placement: Placement,
+}
 
 /// The duration histograms. Both variants have the method and the route as labels, and `ByStatus`
 /// also has the status.

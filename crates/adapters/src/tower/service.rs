@@ -13,6 +13,7 @@ impl<S> tower_layer::Layer<S> for HttpLayer {
     type Service = HttpService<S>;
 
     fn layer(&self, inner: S) -> HttpService<S> {
+        self.routes.settings.series.identity.placement.note_service::<S>();
         HttpService { inner, layer: self.clone() }
     }
 }
@@ -62,7 +63,7 @@ impl<F> HttpFuture<F> {
         let mut in_flight = InFlightRequest::begin(layer, &request);
         #[cfg(any(feature = "axum", feature = "tonic"))]
         if let Some(in_flight) = &mut in_flight {
-            in_flight.upload = super::boxed::watch_upload(request.body_mut());
+            in_flight.upload = super::boxed::watch_upload(request.body_mut(), in_flight.is_grpc);
         }
         let entered = in_flight.as_mut().map(InFlightRequest::enter_service);
         let inner = service.call(request);
@@ -85,11 +86,17 @@ impl<F> HttpFuture<F> {
     {
         let this = self.project();
         let Some(in_flight) = this.in_flight else { return this.inner.poll(context) };
+        if in_flight.upload.is_some() {
+            in_flight.end_wait_for_upload();
+        }
         let entered = in_flight.enter_service();
         let mut polled = this.inner.poll(context);
         in_flight.leave_service(entered);
         match &mut polled {
-            Poll::Pending => return Poll::Pending,
+            Poll::Pending => {
+                in_flight.begin_wait_for_upload();
+                return Poll::Pending;
+            }
             Poll::Ready(Ok(response)) => on_head(response, this.in_flight, context),
             Poll::Ready(Err(error)) => in_flight.end_with_error(error),
         }

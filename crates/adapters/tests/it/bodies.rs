@@ -1,6 +1,7 @@
 //! Tests how the HTTP layer records requests whose response body is streamed, fails or is dropped.
 
 use axum::body::{Body, Bytes, to_bytes};
+use futures_util::FutureExt as _;
 use http::{HeaderMap, Request, Response};
 use http_body::{Body as _, Frame, SizeHint};
 use std::collections::VecDeque;
@@ -8,9 +9,11 @@ use std::convert::Infallible;
 use std::io;
 use std::pin::Pin;
 use std::task::{Context, Poll, Waker};
-use tachometer::facade::tower::HttpLayer;
+use tachometer::facade::tower::{HttpLayer, RouteOf};
 use tachometer::{Engine, Registry, Value};
 use test_support::manual_engine;
+use test_support::process::isolated_stderr;
+use tonic::service::InterceptorLayer;
 use tower::{Layer as _, ServiceExt as _, service_fn};
 
 /// The result of one poll of a [`Scripted`] body.
@@ -140,6 +143,16 @@ async fn the_outcome_of_a_request_depends_on_how_its_body_ends() {
         poll_and_drop(followed.into_body(), polls);
         assert_eq!(outcome(&engine), expected, "{value} {steps:?}");
 
+        // The layer sees through tonic's interceptor.
+        let (engine, layer) = set_up();
+        let service = service_fn(|_| async {
+            Ok::<_, Infallible>(response(None).map(tonic::body::Body::new))
+        });
+        let layers = (layer, InterceptorLayer::new(Ok::<_, tonic::Status>));
+        let intercepted = layers.layer(service).oneshot(Request::new(())).await.unwrap();
+        poll_and_drop(intercepted.into_body(), polls);
+        assert_eq!(outcome(&engine), expected, "intercepted: {value} {steps:?}");
+
         // The layer tracks axum's `Body` even without `follow_bodies`.
         for size in [None, Some(2)] {
             let (engine, layer) = set_up();
@@ -201,4 +214,37 @@ async fn a_borrowed_body_is_accepted_and_the_grpc_status_header_is_recorded() {
         service_fn(|_| async { Response::builder().header("grpc-status", "5").body(&*text) });
     let response: Response<&str> = layer.layer(service).oneshot(Request::new(())).await.unwrap();
     assert_eq!((*response.body(), &*outcome(&engine)), ("borrowed", "404"));
+}
+
+#[test]
+fn a_layer_warns_once_if_it_cannot_follow_a_body_that_may_fail() {
+    fn respond_twice<B>(route: RouteOf, status: u16, header: (&str, &str), body: fn() -> B) {
+        let layer = set_up().1.route(route);
+        let service = service_fn(async |_| {
+            Response::builder().status(status).header(header.0, header.1).body(body())
+        });
+        for _ in 0..2 {
+            let response = layer.layer(service).oneshot(Request::new(()));
+            assert!(response.now_or_never().unwrap().is_ok());
+        }
+    }
+    let Some(stderr) = isolated_stderr(|| {
+        let (plain, stream) = (("content-type", "text/plain"), || Scripted([Fail].into(), None));
+        respond_twice(|_| Some("/quiet"), 200, plain, String::new);
+        respond_twice(|_| Some("/quiet"), 200, plain, || ());
+        respond_twice(|_| Some("/quiet"), 200, plain, || "text");
+        respond_twice(|_| Some("/quiet"), 200, plain, Body::empty);
+        respond_twice(|_| Some("/quiet"), 204, plain, stream);
+        respond_twice(|_| Some("/quiet"), 200, ("content-length", "0"), stream);
+        respond_twice(|_| Some("/quiet"), 200, ("grpc-status", "5"), stream);
+        respond_twice(|_| Some("/stream"), 200, plain, stream);
+        respond_twice(|_| Some("/web"), 200, ("content-type", "application/grpc-web"), String::new);
+    }) else {
+        return;
+    };
+    let warnings: Vec<_> = stderr.lines().collect();
+    assert_eq!(warnings.len(), 2, "{stderr}");
+    for (warning, route) in warnings.iter().zip(["GET /stream", "GET /web"]) {
+        assert!(warning.contains(route) && warning.contains(".follow_bodies()"), "{warning}");
+    }
 }
