@@ -1,6 +1,8 @@
 //! Real axum and tonic servers under real clients on loopback. The layer's outcomes must be the clients' log.
 //!
-//! Everything runs on one thread, whose timers stand still until a handler moves them.
+//! A server and its clients run on one thread, whose timers stand still until the test moves them.
+
+mod stacks;
 
 use crate::grpc::ByteCodec;
 use axum::body::{Body, Bytes};
@@ -48,7 +50,8 @@ async fn until(condition: impl Fn() -> bool) {
         if condition() {
             return;
         }
-        tokio::time::sleep(Duration::from_millis(1)).await;
+        // tokio's own timers may be paused.
+        tokio::task::spawn_blocking(|| std::thread::sleep(Duration::from_millis(1))).await.unwrap();
     }
     panic!("the server has not got there");
 }
@@ -71,11 +74,15 @@ impl Log {
     /// Waits until only `open` requests are in flight, and compares the outcomes.
     async fn check(&self, engine: &Engine, open: i64) {
         until(|| engine.refresh().up_down_counter("http_requests_in_flight") == Ok(open)).await;
+        self.compare(engine);
+    }
+
+    fn compare(&self, engine: &Engine) {
         let mut counted = BTreeMap::new();
         for series in engine.refresh().select("http_route_outcomes_total", &[]) {
             if let Value::Counter(count @ 1..) = series.value {
                 let label = |name| series.label(name).unwrap().to_owned();
-                counted.insert((label("route"), label("result")), count);
+                *counted.entry((label("route"), label("result"))).or_default() += count;
             }
         }
         assert_eq!(counted, self.0);
