@@ -52,7 +52,7 @@ jobs:
         include:
           - { name: lints, steps: lints }
           - { name: platforms, steps: oldest platforms portable prost }
-          - { name: servers and browser, steps: examples benches external }
+          - { name: servers and browser, steps: examples benches external jemalloc }
           - { name: instructions and drill, steps: instructions replay drill }
     runs-on: ubuntu-24.04
     container: rust:1.95-bookworm
