@@ -1,5 +1,5 @@
-//! Runs the frozen programs that use `global!`. They have a binary of their own, because linking one
-//! adds its series to the global registry of every other program in that binary.
+//! Runs the frozen programs that use `global!`. They have a binary of their own, because linking
+//! one adds its series to the global registry of every other program in that binary.
 
 #![allow(warnings, clippy::all, clippy::pedantic, reason = "frozen code")]
 
