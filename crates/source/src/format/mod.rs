@@ -5,12 +5,14 @@
 //! untrusted: the parsers never panic, and their memory use is proportional to its size.
 
 mod allowance;
+mod details;
 mod families;
 mod line;
 mod protobuf;
 mod text;
 
 pub(super) use allowance::{allowance, exceeded_error};
+pub use details::Details;
 pub(super) use families::complete_histogram;
 pub(super) use line::{EXCERPT_CHARS, excerpt};
 
@@ -27,10 +29,34 @@ pub(super) fn parse(
     input: &[u8],
     limits: Option<&PollLimits>,
 ) -> Result<Samples, SourceError> {
+    parse_leniently(format, input, limits, None)
+}
+
+/// Like [`Samples::parse`], but also returns the [`Details`] of a text format.
+pub fn parse_in_detail(
+    format: PageFormat,
+    input: &[u8],
+) -> Result<(Samples, Details), SourceError> {
+    let mut details = Details::default();
+    let samples = parse_leniently(format, input, None, Some(&mut details))?;
+    Ok((require_valid(samples)?, details))
+}
+
+fn require_valid(samples: Samples) -> Result<Samples, SourceError> {
+    let error = samples.malformed().next().cloned();
+    error.map_or(Ok(samples), Err)
+}
+
+fn parse_leniently(
+    format: PageFormat,
+    input: &[u8],
+    limits: Option<&PollLimits>,
+    details: Option<&mut Details>,
+) -> Result<Samples, SourceError> {
     let mut samples = match format {
         PageFormat::Text | PageFormat::OpenMetrics => {
             let is_open_metrics = format == PageFormat::OpenMetrics;
-            text::parse(input, is_open_metrics, limits)?
+            text::parse(input, is_open_metrics, limits, details)?
         }
         PageFormat::Protobuf => protobuf::parse(input, &allowance(input, limits))?,
         PageFormat::Json => tachometer_export::JsonSnapshot::parse(input)
@@ -136,8 +162,6 @@ impl Samples {
     ///
     /// Returns `Failed` if the samples would use far more memory than the input itself.
     pub fn parse(format: PageFormat, input: &[u8]) -> Result<Samples, SourceError> {
-        let samples = parse(format, input, None)?;
-        let error = samples.malformed().next().cloned();
-        error.map_or(Ok(samples), Err)
+        require_valid(parse(format, input, None)?)
     }
 }

@@ -1,6 +1,7 @@
 //! Parses the Prometheus 0.0.4 and OpenMetrics 1.0 text formats.
 
 use super::allowance::{allowance, exceeded_error};
+use super::details::Details;
 use super::families::Families;
 use super::line::{self, EXCERPT_CHARS, excerpt, split_metric_name, unescape};
 use crate::{PollLimits, Sample, SampleKind, Samples, SourceError};
@@ -14,6 +15,7 @@ pub(super) fn parse(
     input: &[u8],
     is_open_metrics: bool,
     limits: Option<&PollLimits>,
+    mut details: Option<&mut Details>,
 ) -> Result<Samples, SourceError> {
     let malformed = |line: usize, reason: &str| SourceError::Malformed {
         line: Some(line),
@@ -41,6 +43,9 @@ pub(super) fn parse(
             && let Ok((name, kind)) = parse_type(body)
         {
             families.declare_kind(&name, kind);
+            if let Some(details) = &mut details {
+                details.declared.push((name.into_owned(), kind));
+            }
         }
     }
     let mut saw_eof = false;
@@ -65,7 +70,12 @@ pub(super) fn parse(
             None if !is_utf8 && line.contains(char::REPLACEMENT_CHARACTER) => {
                 Err("the text is not valid UTF-8".to_owned())
             }
-            None => line::parse(line, is_open_metrics).and_then(|line| families.add_sample(line)),
+            None => line::parse(line, is_open_metrics).and_then(|line| {
+                if let Some(details) = &mut details {
+                    details.add_spelling(&line);
+                }
+                families.add_sample(line)
+            }),
         };
         if let Err(reason) = result {
             families.mark_malformed(&name_on_line(line), malformed(line_number, &reason));
