@@ -9,6 +9,7 @@ use clap::{Args, Parser, Subcommand};
 use crate::artifact::ArtifactCommand;
 use crate::bench::BenchArgs;
 use crate::diagnose::DiagnoseArgs;
+use crate::diff::DiffArgs;
 use crate::fleet::FleetArgs;
 use crate::generate::GenerateCommand;
 use crate::hotstuff::fault;
@@ -29,6 +30,7 @@ use crate::top::TopArgs;
 // Only `tacho raft --help` lists the flags of the default command, so that this help fits a screen.
 #[command(mut_args = |arg| arg.hide(true))]
 #[command(override_usage = "tacho [COMMAND] [OPTIONS]  (`tacho help COMMAND` lists the options)")]
+#[command(help_template = "{about}\n{usage-heading} {usage}\n\n{all-args}")]
 pub struct Cli {
     #[command(subcommand)]
     pub command: Option<Command>,
@@ -76,6 +78,11 @@ pub enum Command {
     ///
     /// Serves their combined history, queries, alerts and dashboards.
     Fleet(FleetArgs),
+    /// List the series that differ between two scrapes.
+    ///
+    /// Values are ignored. Exits with 0 if nothing is gone or changed, 1 if something is, and 2 if
+    /// a scrape cannot be read. Credentials are sent to both URLs.
+    Diff(DiffArgs),
     /// Validate a configuration file, or print an example.
     #[command(subcommand)]
     Config(ConfigCommand),

@@ -12,8 +12,8 @@ use crate::soak::report::Verdict;
 use crate::soak::{self, SoakArgs};
 use crate::system::{Flags as _, System};
 use crate::{
-    artifact, bench, compare, diagnose, fleet, generate, hotstuff, open, overhead, query, raft,
-    run, slowest, terminal, top,
+    artifact, bench, compare, diagnose, diff, fleet, generate, hotstuff, open, overhead, query,
+    raft, run, slowest, terminal, top,
 };
 
 /// Runs one subcommand, and returns the exit code of the process.
@@ -25,6 +25,7 @@ pub fn run(command: &Command) -> anyhow::Result<ExitCode> {
         Command::Bench(args) => print(&bench::run(args)?, args.json),
         Command::Query(args) => terminal::print(&query::run(args)?),
         Command::Diagnose(args) => return Ok(diagnose::run(args)),
+        Command::Diff(args) => return Ok(diff::run(args)),
         Command::Slowest(args) => terminal::print(&slowest::run(args)?),
         Command::Generate(command) => terminal::print(&generate::run(command)?),
         Command::Fleet(args) => fleet::run(args),

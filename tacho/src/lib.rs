@@ -8,7 +8,7 @@
 //! `soak` runs a long workload, and `artifact` shows its results. `bench` measures the engine
 //! alone. `query`, `slowest` and `top` inspect a running process, `open` serves a persisted
 //! history, and `fleet` scrapes many processes. `diagnose` names a cluster's faulty nodes.
-//! `generate` writes files for Grafana and Prometheus.
+//! `generate` writes files for Grafana and Prometheus, and `diff` compares two scrapes.
 
 pub use tacho_clusters::{clock, cpu_time, hotstuff, load, profiler, raft, timeline};
 
@@ -20,6 +20,7 @@ pub mod cli;
 pub mod command;
 pub mod compare;
 pub mod diagnose;
+pub mod diff;
 pub mod fleet;
 pub mod generate;
 mod limits;

@@ -6,6 +6,8 @@ use tachometer::limits::DEFAULT_HISTORY_DISK_BYTES;
 /// The maximum number of JSON values that `tacho top` reads from one response of the health, alerts
 /// or bundles endpoint.
 pub const MAX_TOP_RESPONSE_VALUES: usize = 1 << 20;
+/// The maximum size of a scrape that `tacho diff` reads, before and after decompression.
+pub const MAX_SCRAPE_BYTES: usize = 256 << 20;
 /// The number of bytes that `tacho open` may always extract, however small the archive is: twice
 /// [`DEFAULT_HISTORY_DISK_BYTES`].
 pub const MIN_ARCHIVE_BYTES: u64 = 2 * DEFAULT_HISTORY_DISK_BYTES;

@@ -8,6 +8,7 @@ mod common;
 mod compare;
 mod configuration;
 mod diagnose;
+mod diff;
 mod expressions;
 mod fleet;
 mod generate;

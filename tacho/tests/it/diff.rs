@@ -1,0 +1,458 @@
+//! `tacho diff`: its comparison of two texts, the inputs that it reads, and the command.
+
+use std::collections::BTreeSet;
+use std::io::Write as _;
+use std::path::Path;
+use std::process::Stdio;
+use std::time::Duration;
+
+use flate2::{Compression, write::GzEncoder};
+use tacho::diff::{Report, Scrape, compare};
+use tachometer::{
+    Encoder, Engine, JsonEncoder, Listener, OpenMetricsEncoder, ProtobufEncoder, Registry,
+    SummarySettings, TextEncoder,
+};
+use test_support::loopback::refusing_address;
+use test_support::manual_engine;
+use test_support::random::Random;
+use test_support::servers::edge_case_registry;
+
+use crate::common::command::{output, tacho};
+
+fn diff(old: impl AsRef<[u8]>, new: impl AsRef<[u8]>) -> Report {
+    compare(Scrape::parse(old.as_ref()).unwrap(), Scrape::parse(new.as_ref()).unwrap())
+}
+
+/// Asserts the lines before the summary, with single spaces. `;` separates the lines of a scrape.
+#[track_caller]
+fn assert_lines(old: &str, new: &str, expected: &[&str]) {
+    let report = diff(old.replace(';', "\n"), new.replace(';', "\n"));
+    let text = report.to_string();
+    let lines = text.lines().take_while(|line| !line.is_empty() && !report.is_empty());
+    let lines = lines.map(|line| Vec::from_iter(line.split_whitespace()).join(" "));
+    assert_eq!(Vec::from_iter(lines), expected);
+    let is_breaking = expected.iter().any(|it| it.starts_with("gone") || it.starts_with("changed"));
+    assert_eq!(report.is_breaking(), is_breaking);
+}
+
+#[test]
+fn values_order_help_and_empty_labels_are_no_difference() {
+    let old = r#"# HELP a Old.;a{x="1",y="2"} 1;a{x="2"} 1;b 1"#;
+    assert_lines(old, r#"b NaN 17;# HELP a New.;a{x="2",y=""} 9;a{y="2",x="1"} 5"#, &[]);
+}
+
+#[test]
+fn metrics_are_gone_new_or_of_another_type() {
+    assert_lines(
+        "# TYPE a counter;a 1;# TYPE lost gauge;lost 1;b 1;# TYPE c gauge;c 1",
+        "# TYPE a gauge;a 1;# TYPE b gauge;b 1;c 1;other 1",
+        &[
+            "new other: metric with 1 series",
+            "new b: the type gauge",
+            "changed a: the type counter is now gauge",
+            "changed c: the type gauge is now unknown",
+            "gone lost: gauge with 1 series",
+        ],
+    );
+    assert_lines("a 1", "a 1;b 1", &["new b: metric with 1 series"]);
+}
+
+#[test]
+fn likely_renames_are_pointed_out() {
+    for (old, new) in [
+        ("sent_total", "sent"),
+        ("sent_total_total", "sent_total"),
+        ("wait_ms", "wait_seconds"),
+        ("read_total", "read_bytes_total"),
+        ("meshPeers", "mesh_peers"),
+        ("node:load", "node_load"),
+        ("sent_total", "libp2p_gossipsub_sent_total"),
+        ("app_queue_length", "queue_length"),
+        ("old_queue_length", "new_queue_length"),
+    ] {
+        let expected = format!("changed {old}: probably renamed to {new}");
+        assert_lines(&format!("{old} 1"), &format!("{new} 1"), &[&expected]);
+    }
+    // The pair is compared too.
+    assert_lines(
+        r#"# HELP a Open files.;a{x="1"} 1"#,
+        "# HELP b Open files;b 1",
+        &["changed a: probably renamed to b", "gone a: the label x"],
+    );
+    // The closer name wins, and among equals there is no guess.
+    assert_lines(
+        "read_total 1;read_bytes_total 1",
+        "read_bytes 1;read 1",
+        &[
+            "changed read_bytes_total: probably renamed to read_bytes",
+            "changed read_total: probably renamed to read",
+        ],
+    );
+    assert_lines(
+        "errors 1",
+        "disk_errors 1;net_errors 1",
+        &[
+            "new disk_errors: metric with 1 series",
+            "new net_errors: metric with 1 series",
+            "gone errors: metric with 1 series",
+        ],
+    );
+}
+
+#[test]
+fn labels_are_reported_by_their_simplest_cause() {
+    for (old, new, expected) in [
+        (r#"a{x="1",y="2"} 1"#, r#"a{x="1"} 1"#, &["gone a: the label y"][..]),
+        (r#"a{x="1"} 1"#, r#"a{x="1",y="2"} 1"#, &["changed a: each series has the new label y"]),
+        (r#"a{x="1"} 1"#, r#"a{x="1"} 1;a{y="2"} 1"#, &["new a: the label y, on some series"]),
+        (r#"a{x="1"} 1;a{x="2"} 1"#, r#"a{x="1"} 1"#, &[r#"gone a: x="2""#]),
+        (r#"a{x="1"} 1"#, r#"a{x="1"} 1;a{x="2"} 1"#, &[r#"new a: x="2""#]),
+        (r#"a{x="-1"} 1"#, r#"a{x="1"} 1"#, &[r#"new a: x="1""#, r#"gone a: x="-1""#]),
+        (r#"a{x="IPv6"} 1"#, r#"a{x="i_pv6"} 1"#, &[r#"changed a: x="IPv6" is now x="i_pv6""#]),
+        (r#"a 1;a{x="1"} 1"#, r#"a{x="1"} 1"#, &["gone a: 1 series: {}"]),
+        (
+            r#"a{reason="BadScore"} 1"#,
+            r#"a{cause="bad_score"} 1"#,
+            &[
+                "changed a: the label reason was probably renamed to cause",
+                r#"changed a: cause="BadScore" is now cause="bad_score""#,
+            ],
+        ),
+        (
+            r#"a{x="1",y="1"} 1;a{x="2",y="2"} 1;a{x="1",y="2"} 1"#,
+            r#"a{x="1",y="1"} 1;a{x="2",y="2"} 1;a{x="2",y="1"} 1"#,
+            &[r#"new a: 1 series: {x="2",y="1"}"#, r#"gone a: 1 series: {x="1",y="2"}"#],
+        ),
+    ] {
+        assert_lines(old, new, expected);
+    }
+}
+
+#[test]
+fn a_long_list_says_what_it_leaves_out() {
+    let old = String::from_iter((0..1_100).map(|peer| format!("a{{peer=\"{peer}\"}} 1\n")));
+    let text = diff(old, "a{peer=\"0\"} 1").to_string();
+    assert!(text.starts_with(r#"gone     a: peer="1", peer="10", "#), "{text}");
+    let end = " and 1,079 more\n\nDifferences from 1 metric: 1 gone, 0 changed, 0 new.\n";
+    assert!(text.ends_with(end), "{text}");
+}
+
+fn histogram(bounds: &str) -> String {
+    let buckets = bounds.split(' ').map(|bound| format!("h_bucket{{le=\"{bound}\"}} 0;"));
+    format!("# TYPE h histogram;{}h_sum 0;h_count 0", String::from_iter(buckets))
+}
+
+#[test]
+fn bounds_are_compared_as_numbers() {
+    let rounded = r#"changed h: rounded differently: le="0.3" is now le="0.30000000000000004""#;
+    for (old, new, expected) in [
+        ("1 +Inf", "1 2 +Inf", &[r#"new h: le="2""#][..]),
+        ("-2 -1 1 10 +Inf", "1 +Inf", &[r#"gone h: le="-2", le="-1", le="10""#]),
+        ("0.3 +Inf", "0.30000000000000004 +Inf", &[rounded]),
+        (
+            "0.2 0.3 7",
+            "0.1 0.30000000000000004 8",
+            &[r#"new h: le="0.1", le="8""#, rounded, r#"gone h: le="0.2", le="7""#],
+        ),
+        (
+            "0.5 1 1048576 +Inf",
+            "0.5 1.0 1.048576e+06 +Inf",
+            &[concat!(
+                r#"note h: matters only before Prometheus 3: le="1" is now le="1.0", "#,
+                r#"le="1048576" is now le="1.048576e+06""#
+            )],
+        ),
+    ] {
+        assert_lines(&histogram(old), &histogram(new), expected);
+    }
+    // Without a type, no Prometheus normalizes the label.
+    let expected = [r#"new h_bucket: le="1.0""#, r#"gone h_bucket: le="1""#];
+    assert_lines(r#"h_bucket{le="1"} 0"#, r#"h_bucket{le="1.0"} 0"#, &expected);
+}
+
+#[test]
+fn a_summary_that_becomes_a_histogram_loses_its_quantiles() {
+    let summary = r#"# TYPE h summary;h{quantile="0.5"} 0;h{quantile="1"} 0;h_sum 0;h_count 0"#;
+    let expected = [
+        r#"new h: le="1", le="+Inf""#,
+        "changed h: the type summary is now histogram",
+        r#"gone h: quantile="0.5", quantile="1""#,
+    ];
+    assert_lines(summary, &histogram("1 +Inf"), &expected);
+    let note = r#"note h: matters only before Prometheus 3: quantile="1" is now quantile="1.0""#;
+    assert_lines(summary, &summary.replace("\"1\"", "\"1.0\""), &[note]);
+    assert_lines(summary, &summary.replace("h_sum 0;", ""), &["gone h: _sum"]);
+}
+
+#[test]
+fn open_metrics_is_compared_by_the_names_of_its_samples() {
+    let text = "# TYPE a_total counter;a_total 1";
+    let (plain, created) =
+        ("# TYPE a counter;a_total 1;# EOF", "# TYPE a counter;a_total 1;a_created 5;# EOF");
+    assert_lines(text, plain, &[]);
+    assert_lines(text, "# TYPE a counter;a_total 1", &[]);
+    assert_lines("# TYPE a counter;a 1", plain, &["changed a: probably renamed to a_total"]);
+    assert_lines("# TYPE a counter;a 1", "# TYPE a unknown;a 1;# EOF", &[]);
+    assert_lines("# TYPE b_info gauge;b_info 1", "# TYPE b info;b_info 1;# EOF", &[]);
+
+    let lines = "_created lines of 1 metric, such as a_total";
+    let cost = "Prometheus stores each as a series; `created = false` omits them";
+    assert_lines(text, created, &[&format!("new {lines}: {cost}")]);
+    assert_lines(created, plain, &[&format!("gone {lines}")]);
+    assert_lines(created, text, &[&format!("note {lines}: the new scrape's format has none")]);
+    let with_gauge = format!("{text};# TYPE a_created gauge;a_created 5");
+    assert_lines(&with_gauge, created, &[]);
+    assert_lines(created, &with_gauge, &[]);
+    assert_lines(&with_gauge, text, &["gone a_created: gauge with 1 series"]);
+}
+
+#[test]
+fn a_family_without_samples_is_compared_as_far_as_it_can_be() {
+    let (empty, used) = ("# TYPE a counter;# EOF", r#"# TYPE a_total counter;a_total{x="1"} 1"#);
+    assert_lines(empty, "# TYPE a_total counter", &[]);
+    assert_lines(empty, used, &["new a_total: 1 series"]);
+    assert_lines(used, empty, &["gone a_total: 1 series; the metric is only declared"]);
+    assert_lines(empty, "# TYPE a counter", &["changed a_total: probably renamed to a"]);
+    let note = "note a_total: has no series, and is not in the new scrape; \
+                record in it, and scrape both again";
+    assert_lines("b 1;# TYPE a counter;# EOF", "b 1", &[note]);
+}
+
+/// Returns the lines of the series of a few metrics. Each line identifies a series in Prometheus.
+fn random_series(random: &mut Random) -> BTreeSet<String> {
+    let mut lines = BTreeSet::new();
+    for _ in 0..1 + random.below(4) {
+        let mut pick = |texts: &[&'static str]| texts[random.below(texts.len() as u64) as usize];
+        let labels = [pick(&["", "x=\"a\",", "x=\"A\","]), pick(&["", "", "y=\"a\",", "y=\"b\","])];
+        let labels = labels.concat();
+        match pick(&["a", "a_total", "p_a", "h", "s", "u"]) {
+            "h" => lines.extend([
+                format!("h_bucket{{{labels}le=\"{}\"}}", pick(&["1", "1.0000000000000002", "2"])),
+                format!("h_bucket{{{labels}le=\"+Inf\"}}"),
+                format!("h_count{{{labels}}}"),
+            ]),
+            "s" => {
+                let (name, label) =
+                    [("s_sum", ""), ("s", "quantile=\"0.5\"")][random.below(2) as usize];
+                lines.insert(format!("{name}{{{labels}{label}}}"));
+            }
+            "u" => {
+                let name = pick(&["u", "u_bucket", "u_sum", "u_count"]);
+                let label = pick(&["", "le=\"1\"", "quantile=\"1\""]);
+                lines.insert(format!("{name}{{{labels}{label}}}"));
+            }
+            name => lines.extend([format!("{name}{{{labels}}}")]),
+        }
+    }
+    lines
+}
+
+#[test]
+fn a_report_is_breaking_exactly_if_a_series_is_gone() {
+    let text = |lines: &BTreeSet<String>| {
+        let samples = String::from_iter(lines.iter().map(|line| format!("{line} 0\n")));
+        format!("# TYPE h histogram\n# TYPE s summary\n{samples}")
+    };
+    let (mut random, mut outcomes) = (Random::new(1), [0; 2]);
+    for _ in 0..3_000 {
+        let [shared, mut old, mut new] = [(); 3].map(|()| random_series(&mut random));
+        for own in [&mut old, &mut new] {
+            if random.below(2) == 0 {
+                own.clear();
+            }
+            own.extend(shared.clone());
+        }
+        let report = diff(text(&old), text(&new));
+        assert_eq!(report.is_breaking(), !old.is_subset(&new), "{old:#?}{new:#?}{report}");
+        assert_eq!(report.is_empty(), old == new, "{old:#?}{new:#?}{report}");
+        outcomes[usize::from(report.is_breaking())] += 1;
+    }
+    assert!(outcomes.iter().all(|&count| count > 1_000), "{outcomes:?}");
+}
+
+fn in_every_format(engine: &Engine) -> [Vec<u8>; 4] {
+    let snapshot = engine.refresh();
+    let encoders: [Box<dyn Encoder>; 4] = [
+        Box::new(TextEncoder::new()),
+        Box::new(OpenMetricsEncoder::new()),
+        Box::new(ProtobufEncoder::new()),
+        Box::new(JsonEncoder::new()),
+    ];
+    encoders.map(|mut encoder| encoder.to_vec(&snapshot))
+}
+
+#[test]
+fn every_format_of_a_snapshot_has_the_same_series() {
+    tachometer::labels! { enum Role("role") { Leader = "leader", Follower = "follower" } }
+    let registry = edge_case_registry();
+    registry.counter("drops", "A counter without its suffix.").unwrap();
+    registry.info("build_info", "The build.", [("version", "1")]).unwrap();
+    registry.state_set::<Role>("role", "The role.").unwrap().set(Role::Leader);
+    registry.metric("score", "Scores.").float_histogram(&[-1.0, 0.1 + 0.2]).unwrap().record(-5.0);
+    registry.summary("lag", "Lags.", SummarySettings::new()).unwrap().record(1.0);
+    let engine = manual_engine(&registry);
+    let scrapes = in_every_format(&engine);
+    registry
+        .metric("size", "Sizes.")
+        .label("of", "keys")
+        .buckets(tachometer::Buckets::Fixed(&[1.0, 10.0, 1e6]))
+        .histogram()
+        .unwrap();
+    let larger = in_every_format(&engine);
+
+    for (old, with_more) in scrapes.iter().zip(&larger) {
+        assert!(diff(old, old).is_empty());
+        for new in &scrapes {
+            let report = diff(old, new);
+            assert!(!report.is_breaking(), "{report}");
+            let report = diff(with_more, new).to_string();
+            let end = "gone     size: the label of\n\n";
+            assert!(report.contains(end) && report.contains(": 1 gone, 0 changed"), "{report}");
+        }
+    }
+}
+
+fn gzip(bytes: &[u8]) -> Vec<u8> {
+    let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
+    encoder.write_all(bytes).unwrap();
+    encoder.finish().unwrap()
+}
+
+#[test]
+fn files_are_read_as_people_save_them() {
+    let registry = Registry::new();
+    registry.metric("size", "Größen.").label("city", "Zürich").histogram().unwrap();
+    let [text, open_metrics, protobuf, json] = in_every_format(&manual_engine(&registry));
+    assert!(diff(&protobuf, gzip(&protobuf)).is_empty());
+    for bytes in [text, open_metrics, json] {
+        let text = String::from_utf8(bytes).unwrap();
+        let windows = format!("\u{feff}{}\r\n", text.replace('\n', "\r\n"));
+        for saved in [
+            Vec::from_iter(windows.encode_utf16().flat_map(u16::to_le_bytes)),
+            Vec::from_iter(windows.encode_utf16().flat_map(u16::to_be_bytes)),
+            gzip(windows.as_bytes()),
+            windows.into_bytes(),
+            format!("\n\n{}", text.trim_end()).into_bytes(),
+        ] {
+            let report = diff(&text, saved);
+            assert!(report.is_empty(), "{report}");
+        }
+    }
+    assert_lines(r#"{"a.b"} 1"#, "a_b 1", &["changed a.b: probably renamed to a_b"]);
+}
+
+#[test]
+fn protobuf_is_recognized_whichever_character_its_length_is() {
+    for length in 1..150 {
+        let registry = Registry::new();
+        registry.gauge("a", &"h".repeat(length)).unwrap();
+        let [text, _, protobuf, _] = in_every_format(&manual_engine(&registry));
+        assert!(diff(text, protobuf).is_empty(), "{length}");
+    }
+}
+
+#[test]
+fn what_is_not_a_scrape_is_described() {
+    let [_, _, protobuf, _] = in_every_format(&manual_engine(&edge_case_registry()));
+    let compressed = gzip(b"a 1\n");
+    for (bytes, expected) in [
+        (&b""[..], "it has no metrics"),
+        (b"\xef\xbb\xbf\r\n", "it has no metrics"),
+        (b"# EOF\n", "it has no metrics"),
+        (b"\n<!DOCTYPE html>\n<title>Sign in</title>", "a page of HTML"),
+        (br#"{"error": "no such route"}"#, "no such route"),
+        (b"[]", "it is not a scrape"),
+        (b"404 page not found\n", r#"line 1: expected a metric name, found "404 page"#),
+        (b"HTTP/1.1 200 OK\r\n\r\na 1\n", "the headers of a response"),
+        (b"a 1\nb{x=\"1", "line 2: "),
+        (&protobuf[..protobuf.len() - 1], "neither text nor a complete scrape in protobuf"),
+        (&compressed[..compressed.len() - 1], "corrupt or was cut off"),
+    ] {
+        let error = Scrape::parse(bytes).unwrap_err().to_string();
+        assert!(error.contains(expected), "{error}");
+    }
+}
+
+#[test]
+fn control_characters_cannot_forge_a_line() {
+    let old = "{\"a\\nb\x1b[2J\"} 1\nc{x=\"\u{202e}\\n\\\"नमस्ते\"} 1\nc{x=\"1\"} 1";
+    let expected =
+        [r"gone     a\nb\u001b[2J: metric with 1 series", r#"gone     c: x="\u202e\n\"नमस्ते""#];
+    assert_eq!(Vec::from_iter(diff(old, "c{x=\"1\"} 1").to_string().lines().take(2)), expected);
+}
+
+/// Returns the exit code, and standard output and error together.
+fn run(folder: &Path, arguments: &str) -> (Option<i32>, String) {
+    let mut command = tacho(&format!("diff {arguments}"));
+    let (result, out, err) = output(command.current_dir(folder).env_remove("TACHO_TOKEN"));
+    (result.status.code(), out + &err)
+}
+
+#[test]
+fn the_command_prints_the_example_of_the_manual() {
+    let folder = tempfile::tempdir().unwrap();
+    let old = format!(
+        "# TYPE sent_total counter;sent_total 1;peers{{reason=\"BadScore\"}} 1;\
+         # TYPE lag_seconds summary;lag_seconds{{quantile=\"0.99\"}} 1;{}",
+        histogram("1 +Inf")
+    );
+    let new = format!(
+        "# TYPE sent counter;sent 1;peers{{reason=\"bad_score\"}} 1;\
+         # TYPE lag_seconds histogram;lag_seconds_bucket{{le=\"+Inf\"}} 1;{}",
+        histogram("1.0 +Inf")
+    );
+    let old = old + ";lag_seconds_count 1";
+    for (name, text) in [("old.txt", old), ("new.txt", new)] {
+        let text = text.replace(";h_", ";batch_size_").replace(" h ", " batch_size ");
+        std::fs::write(folder.path().join(name), text.replace(';', "\n")).unwrap();
+    }
+    let (code, text) = run(folder.path(), "old.txt new.txt");
+    let manual = include_str!("../../../docs/tacho.md");
+    assert!(code == Some(1) && manual.contains(&format!("```text\n{text}```")), "{text}");
+
+    let old = std::fs::File::open(folder.path().join("old.txt")).unwrap();
+    let mut piped = tacho("diff old.txt -");
+    let (result, out, _) = output(piped.current_dir(&folder).stdin(Stdio::from(old)));
+    assert_eq!((result.status.code(), &*out), (Some(0), "No difference in 4 metrics.\n"));
+}
+
+#[test]
+fn the_command_scrapes_urls_and_names_what_it_cannot_read() {
+    let registry = Registry::new();
+    registry.gauge("level", "A level.").unwrap();
+    let engine = manual_engine(&registry);
+    let builder = || Listener::builder().request_time(Duration::from_secs(60));
+    let open = builder().bind(&engine, "127.0.0.1:0").unwrap();
+    let guarded = builder().bearer_token("secret").bind(&engine, "127.0.0.1:0").unwrap();
+    let (open, guarded, refusing) = (open.local_addr(), guarded.local_addr(), refusing_address());
+    let folder = tempfile::tempdir().unwrap();
+    for (name, text) in
+        [("old:1", "# TYPE level gauge\nlevel 7\n"), ("token", "secret\n"), ("empty", "")]
+    {
+        std::fs::write(folder.path().join(name), text).unwrap();
+    }
+
+    let (kept, health) = ("in 1 metric.", format!("http://{open}/health"));
+    for (arguments, code, expected) in [
+        (format!("old:1 {open}"), 0, kept),
+        (format!("old:1 http://{open}/metrics"), 0, kept),
+        (format!("old:1 {guarded} --token-file token"), 0, kept),
+        (format!("old:1 {guarded}"), 2, "status 401; give a token with --token-file"),
+        (format!("old:1 {guarded} --user me"), 2, "give both --user and --password-file"),
+        (format!("old:1 {open}/none?key=secret"), 2, "/none: the server responded with status 404"),
+        (
+            format!("old:1 http://me:secret@{open}"),
+            2,
+            &format!("cannot read http://{open}/metrics"),
+        ),
+        (format!("{health} old:1"), 2, &format!("cannot read {health}: it is not a scrape")),
+        (format!("old:1 {refusing}"), 2, &format!("cannot read http://{refusing}/metrics")),
+        ("old:1 empty".to_owned(), 2, "cannot read empty: it has no metrics"),
+        ("absent.txt old:1".to_owned(), 2, "cannot read absent.txt: No such file"),
+        ("- -".to_owned(), 2, "only one scrape can be standard input"),
+    ] {
+        let (actual, text) = run(folder.path(), &arguments);
+        assert!(actual == Some(code) && text.contains(expected), "{arguments}: {text}");
+        assert!(!text.contains("secret"), "{text}");
+    }
+}
