@@ -9,7 +9,8 @@ use std::cell::Cell;
 use std::hint::black_box;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::sync::mpsc;
-use tachometer::{Counter, Metrics, Registry};
+use tachometer::{Counter, Gauge, Kind, Metrics, Registry};
+use tachometer_engine::adapter::register_slot;
 use tachometer_kernel::record::keep_across_forks;
 use tachometer_kernel::sync::reentrancy::Busy;
 use test_support::forked::{ChildExit, run_forked};
@@ -58,8 +59,11 @@ fn fork_after(early_use: fn()) {
         early_use();
         drop(black_box(Box::new(0)));
         LINKED.links.inc();
-        // The fork saves such gauges, which allocates.
-        keep_across_forks(0);
+        // The fork saves an inherited gauge, which allocates.
+        let slot = register_slot(Registry::global().metric("kept", "Kept."), Kind::Gauge).unwrap();
+        keep_across_forks(slot.slot());
+        let kept: Gauge = slot.into_handle().unwrap();
+        kept.set(7.0);
 
         let forking_thread = thread_id();
         let is_forking = &AtomicBool::new(false);
@@ -79,7 +83,7 @@ fn fork_after(early_use: fn()) {
             has_entered.recv().unwrap();
             IS_AWAITED.set(true);
             is_forking.store(true, SeqCst);
-            assert_eq!(run_forked(|| LINKED.links.inc()), ChildExit::Returned);
+            assert_eq!(run_forked(|| assert_eq!(kept.value(), 7.0)), ChildExit::Returned);
         });
         assert!(!HAS_DEADLOCKED.load(SeqCst));
     });
