@@ -26,11 +26,11 @@ labels! {
     }
 }
 
-/// Returns PromQL for `metric` on the nodes that export fractions, not percentages as fog-compute's
-/// do. The memory usage tells them apart, because an idle CPU or an empty disk is below 1 in either
-/// unit.
+/// Returns PromQL for `metric` as a fraction, also on the nodes that export percentages, as
+/// fog-compute's do. The memory usage tells them apart, because an idle CPU or an empty disk is
+/// below 1 in either unit.
 fn as_fraction(metric: &str) -> String {
-    format!("{metric} <= 1 unless node_memory_usage > 1")
+    format!("{metric} <= 1 unless node_memory_usage > 1 or {metric} / 100 <= 1")
 }
 
 // After `=>`, methods of `declare::Series` set up each metric's dashboard panel and alerts.
@@ -71,7 +71,7 @@ bundle! {
                alert(Alert::when("NodeUsageOutOfRange", "node_disk_usage > 1 or node_memory_usage > 1 or node_cpu_usage > 1")
                    .component("metrics")
                    .summary("The usage of {{ or $labels.node_id $labels.instance \"this node\" }} has the wrong unit")
-                   .description("The node reports a usage of {{ $value }}, where a fraction from 0 to 1 is expected, so that usage is not checked.")
+                   .description("The node reports a usage of {{ $value }}, where a fraction from 0 to 1 is expected, so it is read as a percentage. A usage above 100 is not checked.")
                    .action("If it is a percentage, divide it by 100 before exporting it."));
         /// Bytes that the node received and sent.
         pub network_io: Family<Counter, 2> =

@@ -60,7 +60,7 @@ groups:
       description: 'The 99th percentile of peer latency is {{ $value | humanizeDuration }}.'
       summary: 'Peers respond slowly'
   - alert: NodeCpuHigh
-    expr: '(node_cpu_usage <= 1 unless node_memory_usage > 1) > 0.9'
+    expr: '(node_cpu_usage <= 1 unless node_memory_usage > 1 or node_cpu_usage / 100 <= 1) > 0.9'
     for: 1m
     labels:
       component: host
@@ -70,7 +70,7 @@ groups:
       description: '{{ $value | humanizePercentage }} of the host''s CPU is in use.'
       summary: 'High CPU usage on the host'
   - alert: NodeMemoryHigh
-    expr: '(node_memory_usage <= 1 unless node_memory_usage > 1) > 0.9'
+    expr: '(node_memory_usage <= 1 unless node_memory_usage > 1 or node_memory_usage / 100 <= 1) > 0.9'
     for: 1m
     labels:
       component: host
@@ -80,7 +80,7 @@ groups:
       description: '{{ $value | humanizePercentage }} of the host''s memory is in use.'
       summary: 'High memory usage on the host'
   - alert: NodeDiskFull
-    expr: '(node_disk_usage <= 1 unless node_memory_usage > 1) > 0.85'
+    expr: '(node_disk_usage <= 1 unless node_memory_usage > 1 or node_disk_usage / 100 <= 1) > 0.85'
     for: 1m
     labels:
       component: storage

@@ -234,6 +234,20 @@ fn a_halt_pages_beside_thresholds_once_it_exceeds_the_block_time() {
 }
 
 #[test]
+fn a_full_disk_pages_in_either_unit() {
+    for (unit, disk, pages) in [(1.0, 0.95, true), (100.0, 0.95, true), (100.0, 0.009, false)] {
+        let registry = Registry::new();
+        let node = NodeMetrics::register(&registry).unwrap().node("a");
+        let (builder, clock) = manual_builder(&registry);
+        let monitor = builder.start_without_listener().unwrap();
+        node.memory.set(0.6 * unit);
+        node.disk.set(disk * unit);
+        advance(&monitor, &clock, 65);
+        assert_eq!(paging(&monitor), Vec::from_iter(pages.then_some("NodeDiskFull")), "{unit}");
+    }
+}
+
+#[test]
 fn a_threshold_does_not_take_a_percentage_for_a_ratio() {
     let registry = Registry::new();
     let node = NodeMetrics::register(&registry).unwrap().node("a");
