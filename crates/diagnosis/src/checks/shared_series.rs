@@ -136,7 +136,10 @@ fn extent(evidence: &Evidence, cases: &[&Case<'_>]) -> Option<Extent> {
     let cases = cases.iter().filter(|case| case.is_affected);
     let names: BTreeSet<_> =
         sort::inserted(cases.clone().filter_map(|it| it.origin?.promoted.as_deref()));
-    let mut counted = finding.node.as_ref().map_or(0.0, |it| groups_of(evidence, finding, it));
+    let mut counted = match &finding.node {
+        Some(node) => groups_of(evidence, finding, node)?,
+        None => 0.0,
+    };
     if finding.node.is_none() && names.len() >= EXAMPLES {
         for case in cases {
             let remainder = case.origin.and_then(|it| evidence.remainder(&it.cluster, &it.id));
@@ -149,29 +152,36 @@ fn extent(evidence: &Evidence, cases: &[&Case<'_>]) -> Option<Extent> {
         None
     } else if count == names.len() && count < EXAMPLES {
         Some(Extent::Named(names.into_iter().map(str::to_owned).collect()))
+    } else if (counted as usize) < count {
+        // The promoted groups are only examples, so their number says nothing about the extent.
+        None
     } else {
         Some(Extent::AtLeast(count))
     }
 }
 
-/// Returns the least number of groups in which `node` has the fault of `finding`.
-fn groups_of(evidence: &Evidence, finding: &Finding, node: &Node) -> f64 {
+/// Returns the least number of groups in which `node` has the fault of `finding`, or `None` if
+/// many of them may be missing from the counts.
+fn groups_of(evidence: &Evidence, finding: &Finding, node: &Node) -> Option<f64> {
     let own = |conditions: &[&str]| {
         let remainder = evidence.remainder(&finding.cluster, &node.id);
         remainder.map_or(0.0, |(_, counts)| counts.most(conditions))
     };
     if finding.cause == DISK {
-        return own(&["log_stalled", "log_slow", "failed"]);
+        return Some(own(&["log_stalled", "log_slow", "failed"]));
     } else if finding.cause == STATE_MACHINE {
-        return own(&["apply_stalled", "apply_slow", "failed"]);
+        return Some(own(&["apply_stalled", "apply_slow", "failed"]));
     } else if finding.cause == STUCK_LOOP {
-        return own(&["loop_stalled"]);
+        return Some(own(&["loop_stalled"]));
     } else if finding.strength == Strength::Recovered {
-        return 0.0;
+        return Some(0.0);
     }
     let leaders = evidence.remainders(&finding.cluster);
     let awaited: f64 = leaders.iter().filter_map(|(_, it)| it.awaiting.get(&node.id)).sum();
-    awaited.max(own(&["no_quorum"]))
+    // In a group without a quorum, no leader counts the node as missing. Only the node itself could.
+    let lacks_leaders = leaders.iter().any(|(_, it)| it.most(&["no_quorum"]) >= EXAMPLES as f64);
+    let counted = own(&["no_quorum"]);
+    (counted > 0.0 || !lacks_leaders).then(|| awaited.max(counted))
 }
 
 /// Returns the number of a node's replicas that have `symptom`.

@@ -156,6 +156,11 @@ fn dead_nodes_and_the_unserved_groups_of_the_others_are_counted() {
         // Of the ten placements, one has no node left, and three have only node 4 or only node 5.
         assert!(report.firing["RaftGroupsDown"].contains("gone (3)"), "{report:?}");
         assert!(report.firing["RaftGroupsUnserved"].contains("serve 9 of"), "{report:?}");
+        // Each node is in 18 groups.
+        for sentence in report.sentences.values().flatten().filter(|it| it.starts_with("Node")) {
+            let extent = sentence.split_once("this affects ").map(|(_, extent)| extent);
+            assert!(matches!(extent, None | Some("at least 18 groups.")), "{sentence}");
+        }
     });
 }
 
