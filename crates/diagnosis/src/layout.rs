@@ -1,13 +1,14 @@
 //! Tells a dashboard the roles of the labels in a source. It works without a rule engine.
 
 use crate::reader::{IDENTITIES, REVIEW_MS, Reader, run_once};
+use crate::roster::naming::Naming;
 use crate::roster::roles::Roles;
 use crate::roster::{Roster, is_identity};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use tachometer_catalogue::labels::GROUP_LABELS;
 use tachometer_query::bound::{BindingBudget, Reading};
-use tachometer_query::{QueryError, Settings, Source, is_label_name};
+use tachometer_query::{QueryError, Settings, Source};
 
 /// Which labels separate clusters, groups and nodes.
 #[derive(Clone, Debug, Default)]
@@ -47,11 +48,7 @@ impl Layout {
         }
         reader.roster = Arc::new(Roster::of(Vec::new(), self.roster.roles.clone()));
         let roster = reader.read_roster(&mut reading)?;
-        let varies = |name: &&String| {
-            roster.identities.windows(2).any(|pair| pair[0].get(name) != pair[1].get(name))
-        };
-        let names = roster.replica_labels.iter().filter(|name| is_label_name(name));
-        self.varying.extend(names.filter(varies).cloned());
+        self.varying.extend(roster.varying_labels());
         Ok(Layout { roster, given: reader.given, read_ms: Some(time_ms), varying: self.varying })
     }
 
@@ -68,12 +65,19 @@ impl Layout {
     /// Returns the labels that together identify a group, starting with those of its cluster.
     pub fn groups(&self) -> Vec<String> {
         let mut names = self.clusters();
-        for name in GROUP_LABELS.into_iter().chain(self.varying.iter().map(String::as_str)) {
+        // This is the order of `Naming::group_of`.
+        let inferred = self.varying.iter().map(String::as_str);
+        for name in inferred.filter(|name| !GROUP_LABELS.contains(name)).chain(GROUP_LABELS) {
             if !self.roster.roles.is_node(name) && !names.iter().any(|known| known == name) {
                 names.push(name.to_owned());
             }
         }
         names
+    }
+
+    /// Returns how groups are named.
+    pub fn naming(&self) -> Naming {
+        Naming::new(&self.roster, self.varying.clone())
     }
 
     /// Returns the labels in which the replicas of a group can differ, apart from their IDs.

@@ -18,7 +18,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::time::Duration;
 use tachometer_query::bound::{BindingBudget, Reading};
-use tachometer_query::{QueryError, Settings, Source};
+use tachometer_query::{Labels, QueryError, Settings, Source};
 use tachometer_support::late::{MEMORY_HOURS, max_relayed_seconds};
 use tachometer_support::sort;
 
@@ -60,6 +60,9 @@ pub struct Fault {
     text: String,
     /// The labels that identify its cluster, if there are any.
     pub cluster: Vec<(String, String)>,
+    /// The names of the groups that show the fault, in order. Groups that share their series have a
+    /// name only while they are promoted.
+    pub groups: Vec<String>,
     /// The measurements behind the sentence, one short phrase each.
     pub evidence: Vec<String>,
 }
@@ -171,10 +174,23 @@ pub fn survey(
     shared_series::complete(evidence, &shown, &mut cases);
     let mut rows: Vec<_> =
         cases.iter().zip(&findings).map(|(case, (_, group))| (&case.finding, *group)).collect();
+    let naming = roster.naming();
+    let mut affected: HashMap<_, BTreeSet<String>> = HashMap::new();
+    for (finding, group) in &rows {
+        let member = group.and_then(|group| evidence.members(group).next());
+        let name = member.and_then(|member| {
+            naming.group_of(&Labels::new(roster.group_labels.iter().zip(&member.group_key)))
+        });
+        affected.entry(finding.subject()).or_default().extend(name);
+    }
     let mut seen = HashSet::new();
     rows.retain(|(finding, _)| seen.insert(finding.subject()));
     sort::sort_by_key(&mut rows, |(finding, _)| Reverse(finding.strength));
-    let mut faults = Vec::from_iter(rows.iter().map(|(it, group)| fault(evidence, it, *group)));
+    let mut faults = Vec::new();
+    for (finding, group) in &rows {
+        let names = affected.remove(&finding.subject()).unwrap_or_default();
+        faults.push(fault(evidence, finding, *group, Vec::from_iter(names)));
+    }
     for (cluster, text) in canaries {
         // If the canary's cluster already has a fault, that may be the reason. Report the canary as
         // a doubt then, so that one incident counts as one fault.
@@ -182,7 +198,14 @@ pub fn survey(
             doubts.insert(text);
         } else {
             let (cause, cluster) = (UNKNOWN.name, named_cluster(evidence, &cluster));
-            faults.push(Fault { node: None, cause, text, cluster, evidence: Vec::new() });
+            faults.push(Fault {
+                node: None,
+                cause,
+                text,
+                cluster,
+                groups: Vec::new(),
+                evidence: Vec::new(),
+            });
         }
     }
     let (replicas, groups) = evidence.count_replicas_and_groups();
@@ -248,12 +271,18 @@ fn named_cluster(evidence: &Evidence, values: &[String]) -> Vec<(String, String)
     labels.filter(|(_, value)| !value.is_empty()).collect()
 }
 
-fn fault(evidence: &Evidence, finding: &Finding, group: Option<usize>) -> Fault {
+fn fault(
+    evidence: &Evidence,
+    finding: &Finding,
+    group: Option<usize>,
+    groups: Vec<String>,
+) -> Fault {
     Fault {
         node: finding.node.as_ref().map(|node| (node.id.clone(), node.instance.clone())),
         cause: finding.cause.name,
         text: finding.text(),
         cluster: named_cluster(evidence, &finding.cluster),
+        groups,
         evidence: facts(evidence, finding, group),
     }
 }

@@ -3,6 +3,7 @@
 use crate::Samples;
 use crate::annotate::annotate;
 use crate::reader::{REVIEW_MS, Reader};
+use crate::roster::naming::Naming;
 use crate::roster::roles::Roles;
 use std::time::Duration;
 use tachometer_query::bound::{BindingSlot, Reading};
@@ -67,6 +68,11 @@ impl Verdict {
     /// Returns the roles of labels, both given and inferred.
     pub fn roles(&self) -> &Roles {
         &self.reader.roster.roles
+    }
+
+    /// Returns how groups are named.
+    pub fn naming(&self) -> Naming {
+        self.reader.roster.naming()
     }
 
     /// Returns the labels of the nodes that run, and then of those that should.

@@ -30,6 +30,8 @@ struct Cause {
     node: Option<String>,
     since: String,
     groups: usize,
+    #[serde(default)]
+    named: Vec<String>,
     rules: Vec<RuleCounts>,
     /// Positions in [`Update::alerts`].
     alerts: Vec<usize>,
@@ -60,6 +62,7 @@ impl Update {
             row.other_alerts = cause.rules.iter().map(count).sum::<usize>().saturating_sub(1);
             row.has_pending = cause.rules.iter().any(|rule| rule.pending > 0);
             row.age = age(&cause.since, now);
+            row.group_names = cause.named;
             if let Some(Diagnosis { text, advice }) = cause.diagnosis {
                 (row.diagnosis, row.advice) = (Some(text), advice);
             }
@@ -150,6 +153,9 @@ fn merge_alerts(
         }
     }
     let annotation = |name| first.annotations.get(name).cloned().unwrap_or_default();
+    let as_bad = members
+        .iter()
+        .filter(|alert| alert.state == worst.state && alert.severity() == worst.severity());
     Some(Alert {
         name: first.labels.get("alertname").cloned().unwrap_or_default(),
         severity: worst.severity().to_owned(),
@@ -157,13 +163,13 @@ fn merge_alerts(
         node,
         other_alerts: members.len() - 1,
         groups,
-        may_affect_more: false,
+        group_names: Vec::new(),
         has_pending: members.iter().any(|alert| !alert.is_firing()),
         summary: annotation("summary"),
         description: annotation("description"),
         diagnosis: None,
         advice: None,
         state: worst.state.clone(),
-        age: members.iter().filter_map(|alert| age(alert.active_at.as_deref()?, now)).max(),
+        age: as_bad.filter_map(|alert| age(alert.active_at.as_deref()?, now)).max(),
     })
 }

@@ -71,8 +71,13 @@ impl Target {
 
 impl Bundle {
     /// Returns whether this is a generic bundle, which any process can have.
-    fn is_about_process(&self) -> bool {
+    pub fn is_about_process(&self) -> bool {
         ["process", "process_starvation"].contains(&&*self.id)
+    }
+
+    /// Returns whether this describes the nodes of Raft groups or of a BFT chain.
+    pub fn is_about_consensus(&self) -> bool {
+        self.id.starts_with("raft") || self.id.starts_with("hotstuff")
     }
 
     /// Returns whether this is the bundle of Raft groups that share their series.

@@ -6,7 +6,7 @@ use ratatui::style::{Color, Style, Stylize};
 use ratatui::text::{Line as Row, Span};
 use ratatui::widgets::{Block, BorderType, Paragraph, Wrap};
 
-use super::draw_alerts::{alerts, severity_style};
+use super::draw_alerts::{alerts, severity_style, wrap};
 use super::format::format_value;
 use super::slowest::Operation;
 use super::state::State;
@@ -25,7 +25,7 @@ const MAX_TIMELINE_LINES: usize = 9;
 /// The minimum terminal width for two columns of panels.
 const MIN_TWO_COLUMN_WIDTH: u16 = 100;
 /// The maximum width of a line's name.
-const MAX_NAME_WIDTH: usize = 30;
+const MAX_NAME_WIDTH: usize = 32;
 /// Sparkline characters, from lowest to highest. The full block is omitted, so that charts in
 /// adjacent rows do not touch.
 const BARS: [&str; 7] = ["▁", "▂", "▃", "▄", "▅", "▆", "▇"];
@@ -40,12 +40,25 @@ const COLOURS: [Color; 6] = [
 ];
 /// The minimum height of a panel: its borders and one line.
 const MIN_PANEL_HEIGHT: u16 = 3;
+/// The list that `?` shows.
+const KEYS: [(&str, &str); 9] = [
+    ("← → h l Tab", "previous or next section"),
+    ("↑ ↓ k j", "previous or next panel"),
+    ("PgUp PgDn Home", "scroll further, or to the first panel"),
+    ("+ -", "longer or shorter time range"),
+    ("s", "list all slowest operations, or only a few"),
+    ("/", "enter a PromQL query; Esc closes its result"),
+    ("space", "pause or resume"),
+    ("?", "show or hide this list"),
+    ("q Esc Ctrl-C", "quit"),
+];
 
 pub fn screen(frame: &mut Frame<'_>, view: &View, state: &State) {
     let alerts = alerts(view, frame.area().width);
+    let heading = heading(view, state, frame.area().width);
     let query_height = view.query_result.as_ref().map_or(0, query_result_height);
     let parts = [
-        Constraint::Length(2),
+        Constraint::Length(u16::try_from(heading.len()).unwrap_or(u16::MAX)),
         Constraint::Length(u16::try_from(alerts.len()).unwrap_or(u16::MAX)),
         Constraint::Length(1),
         Constraint::Length(query_height),
@@ -54,7 +67,7 @@ pub fn screen(frame: &mut Frame<'_>, view: &View, state: &State) {
     ];
     let [heading_area, alert_area, tabs, query_area, panels, help_area] =
         Layout::vertical(parts).areas(frame.area());
-    frame.render_widget(Paragraph::new(heading(view, state)), heading_area);
+    frame.render_widget(Paragraph::new(heading), heading_area);
     frame.render_widget(Paragraph::new(alerts), alert_area);
     frame.render_widget(Paragraph::new(tab_line(view, state, tabs.width)), tabs);
     match &view.query_result {
@@ -62,9 +75,15 @@ pub fn screen(frame: &mut Frame<'_>, view: &View, state: &State) {
         Some(Err(error)) => frame.render_widget(Paragraph::new(error.as_str()).red(), query_area),
         None => {}
     }
-    let panels = draw_validators(frame, view, panels);
-    let panels = draw_slowest(frame, view, state, panels);
-    let last_panel = draw_panels(frame, view, state, panels);
+    let last_panel = if state.shows_keys {
+        let rows = KEYS.map(|(keys, meaning)| Row::from(format!("{keys:16}{meaning}")));
+        frame.render_widget(Paragraph::new(rows.to_vec()), panels);
+        view.panels.len()
+    } else {
+        let panels = draw_validators(frame, view, panels);
+        let panels = draw_slowest(frame, view, state, panels);
+        draw_panels(frame, view, state, panels)
+    };
     frame.render_widget(Paragraph::new(key_help(view, state, last_panel)), help_area);
     // Ratatui drops control characters, but not bidirectional controls, so remove those here. They
     // cannot be escaped instead, because the escaped text would not fit in one cell.
@@ -76,8 +95,8 @@ pub fn screen(frame: &mut Frame<'_>, view: &View, state: &State) {
     }
 }
 
-/// Returns the two rows at the top: the process's overall status, and the status of each component.
-fn heading<'a>(view: &'a View, state: &State) -> Vec<Row<'a>> {
+/// Returns the rows at the top: the process's overall status, and the status of each component.
+fn heading<'a>(view: &'a View, state: &State, width: u16) -> Vec<Row<'a>> {
     let health = &view.health;
     let mut first = vec![Span::from(view.url.as_str()).bold(), Span::from(" ")];
     if let Some(reason) = &view.poll_error {
@@ -110,17 +129,25 @@ fn heading<'a>(view: &'a View, state: &State) -> Vec<Row<'a>> {
         first.push(Span::styled(" PAUSED ", severity_style("warning")));
     }
 
-    let mut second: Vec<Span<'_>> = Vec::new();
+    let mut rows = vec![Row::from(first)];
+    let mut row = Row::default();
     for component in &health.components {
         let status = component.display_status();
-        second.push(Span::from(format!("{} ", component.name)));
-        second.push(Span::styled(status, severity_style(status)));
-        second.push(Span::from("  "));
+        let name = Span::from(format!("{} ", component.name));
+        if row.width() > 0 && row.width() + name.width() + status.len() > usize::from(width) {
+            rows.push(std::mem::take(&mut row));
+        }
+        row.extend([name, Span::styled(status, severity_style(status)), Span::from("  ")]);
     }
-    if let Some(reason) = &health.reason {
-        second.push(Span::from(reason.as_str()).dim());
+    let reason = health.reason.as_deref().unwrap_or_default();
+    if row.width() + reason.chars().count() <= usize::from(width) {
+        row.push_span(Span::from(reason).dim());
+        rows.push(row);
+    } else {
+        rows.extend((row.width() > 0).then_some(row));
+        rows.extend(wrap(reason, width.into()).into_iter().map(|text| Row::from(text).dim()));
     }
-    vec![Row::from(first), Row::from(second)]
+    rows
 }
 
 /// Draws the tab bar, scrolled to include the selected tab.
@@ -165,7 +192,7 @@ fn key_help<'a>(view: &View, state: &'a State, last_panel: usize) -> Row<'a> {
         String::new()
     };
     Row::from(format!(
-        "{range}  ←→ sections  ↑↓ panels{visible}  + - range  / PromQL  space pause  q quit"
+        "{range}  ←→ sections  ↑↓ panels{visible}  + - range  / PromQL  ? keys  q quit"
     ))
     .dim()
 }
@@ -339,15 +366,24 @@ fn line_row<'a>(
 }
 
 /// Shortens a line's name, such as `rpc=vote peer=2`, to `limit` characters. Label names are
-/// dropped first, because the values are what distinguishes the lines. Next, the start of the text
-/// is dropped, because lines often share it.
+/// dropped first, because the values are what distinguishes the lines, but a number keeps its name
+/// if there is room. Next, the start of the text is dropped, because lines often share it.
 fn shorten(name: &str, limit: usize) -> String {
     if name.chars().count() <= limit {
         return name.to_owned();
     }
-    let values: Vec<&str> =
-        name.split(' ').map(|part| part.split_once('=').map_or(part, |(_, value)| value)).collect();
-    let values = values.join(" ");
+    let without_names = |keeps_numbered: bool| {
+        let parts = name.split(' ').map(|part| match part.split_once('=') {
+            Some((_, value)) if !keeps_numbered || value.parse::<u64>().is_err() => value,
+            _ => part,
+        });
+        parts.collect::<Vec<_>>().join(" ")
+    };
+    let numbered = without_names(true);
+    if numbered.chars().count() <= limit {
+        return numbered;
+    }
+    let values = without_names(false);
     let excess = values.chars().count().saturating_sub(limit);
     match excess {
         0 => values,

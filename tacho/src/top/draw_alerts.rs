@@ -89,8 +89,11 @@ fn summary(alert: &Alert) -> Vec<Span<'_>> {
         spans.push(Span::from(format!("{subject} ")).bold());
     }
     if alert.groups > 1 {
-        let bound = if alert.may_affect_more { "at least " } else { "" };
-        spans.push(Span::from(format!("({bound}{} groups) ", format_integer(alert.groups as u64))));
+        spans.push(Span::from(format!("({} groups) ", format_integer(alert.groups as u64))));
+    }
+    // Without a node, the labels already name a single group.
+    if !alert.group_names.is_empty() && (alert.node.is_some() || alert.groups > 1) {
+        spans.push(Span::from(format!("in {}: ", alert.group_names.join("; "))));
     }
     spans.push(Span::from(alert.summary.as_str()));
     if let Some(age) = alert.age {
@@ -104,7 +107,7 @@ fn summary(alert: &Alert) -> Vec<Span<'_>> {
 }
 
 /// Breaks a sentence into rows of at most `width` characters, as far as its words allow.
-fn wrap(text: &str, width: usize) -> Vec<String> {
+pub(super) fn wrap(text: &str, width: usize) -> Vec<String> {
     let mut rows: Vec<String> = Vec::new();
     for word in text.split_whitespace() {
         match rows.last_mut() {

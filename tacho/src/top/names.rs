@@ -3,12 +3,39 @@
 
 use std::collections::BTreeMap;
 
+use serde::Deserialize;
 use tachometer::query::{Labels, SampleRange};
+use tachometer_diagnosis::Layout;
 
 use super::worst::Order;
 
 /// The labels of the process that recorded a series.
 pub(super) const REPORTERS: [&str; 2] = ["replica", "instance"];
+
+/// The roles of labels, from the response of `/page/roles`.
+#[derive(Debug, Deserialize)]
+#[serde(default)]
+pub(super) struct LabelRoles {
+    /// The labels that together identify a cluster.
+    clusters: Vec<String>,
+    /// The labels that together identify a group or a chain, including those of its cluster.
+    pub groups: Vec<String>,
+}
+
+impl Default for LabelRoles {
+    /// Returns the usual roles, for a process that reports none.
+    fn default() -> LabelRoles {
+        let layout = Layout::default();
+        LabelRoles { clusters: layout.clusters(), groups: layout.groups() }
+    }
+}
+
+impl LabelRoles {
+    /// Returns the labels that name a group within its cluster.
+    pub fn group_labels(&self) -> impl Iterator<Item = &str> {
+        self.groups.iter().filter(|name| !self.clusters.contains(name)).map(String::as_str)
+    }
+}
 
 #[derive(Debug, Default)]
 pub(super) struct Names {

@@ -15,10 +15,10 @@ use tachometer_support::input::json::Document;
 
 use super::alerts::{Alerts, Update, group_by_cause};
 use super::bundles::{self, Bundle, PanelSpec};
-use super::names::Names;
+use super::names::{LabelRoles, Names};
 use super::slowest::{self, Operation};
 use super::state::{POINTS, Selection};
-use super::validators::{self, LabelRoles, Validator};
+use super::validators::{self, Validator};
 use super::view::{Alert, Health, Line, Panel, View};
 use super::worst::{self, Order};
 use crate::access::{credentials_error, explain_error};
@@ -30,6 +30,9 @@ const MAX_LINES: usize = 64;
 /// The number of points in a chart that merges more than [`MAX_LINES`] histograms. Each point of
 /// such a chart is expensive, so it has fewer than the usual [`POINTS`].
 const COARSE_POINTS: i64 = 10;
+
+/// The time after which the roles of labels are read again.
+const ROLES_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The times at which a chart is evaluated.
 #[derive(Clone, Copy)]
@@ -71,6 +74,9 @@ pub struct Poller {
     /// Panels for the metrics of a service that has no bundle of its own.
     default_bundle: Option<Bundle>,
     names: Names,
+    roles: LabelRoles,
+    /// The process's time when `roles` were read.
+    roles_read_at: Option<Duration>,
     /// The process's time at the last poll.
     now: Duration,
     /// The view from the last successful poll.
@@ -85,6 +91,8 @@ impl Poller {
             bundles: None,
             default_bundle: None,
             names: Names::default(),
+            roles: LabelRoles::default(),
+            roles_read_at: None,
             now: Duration::ZERO,
             last_view,
         }
@@ -122,6 +130,13 @@ impl Poller {
             bundles::default_bundle(declared, || self.get_json("/api/v1/metadata").ok());
 
         self.names = self.names(Grid::new(self.now, selection.range, POINTS));
+        // This precedes the alerts, because the process names their groups by the roles it last found.
+        if self.all_bundles().any(Bundle::is_about_consensus)
+            && self.roles_read_at.is_none_or(|time| time.abs_diff(self.now) >= ROLES_INTERVAL)
+        {
+            self.roles = self.get_json("/page/roles").unwrap_or_default();
+            self.roles_read_at = Some(self.now);
+        }
 
         let (mut alerts, alerts_error) = match self.alerts(&health) {
             Ok(alerts) => (alerts, None),
@@ -129,7 +144,10 @@ impl Poller {
         };
         for alert in &mut alerts {
             alert.node = alert.node.as_deref().map(|node| self.names.cause(node));
-            alert.may_affect_more = self.all_bundles().any(Bundle::is_about_shared_series);
+            // If groups share their series, only a few of the affected ones have alerts.
+            if alert.groups > 1 && self.all_bundles().any(Bundle::is_about_shared_series) {
+                (alert.groups, alert.group_names) = (0, Vec::new());
+            }
         }
         let view = View {
             url: self.url().to_owned(),
@@ -219,9 +237,8 @@ impl Poller {
         let mut panels = self.all_bundles().flat_map(Bundle::panels);
         panels.find(|panel| selection.tab == 0 && panel.metric == validators::STATE)?;
         let grid = Grid::new(self.now, selection.range, POINTS);
-        let roles: LabelRoles = self.get_json("/page/roles").unwrap_or_default();
-        let samples = self.instant_query(&validators::query(&roles, selection.range), grid)?;
-        Some(validators::worst_first(&roles, &samples))
+        let samples = self.instant_query(&validators::query(&self.roles, selection.range), grid)?;
+        Some(validators::worst_first(&self.roles, &samples))
     }
 
     /// Finds out what the bundles call a replica, and which node runs on each target of a fleet.
@@ -237,8 +254,12 @@ impl Poller {
         Names { is_replica_called_node, ids: ids.collect() }
     }
 
+    /// Returns the bundles in the order of the tabs, with those about the process last.
     fn all_bundles(&self) -> impl Iterator<Item = &Bundle> {
-        self.default_bundle.iter().chain(self.bundles.iter().flatten())
+        let mut bundles =
+            Vec::from_iter(self.default_bundle.iter().chain(self.bundles.iter().flatten()));
+        bundles.sort_by_key(|bundle| bundle.is_about_process());
+        bundles.into_iter()
     }
 
     fn tabs(&self) -> Vec<String> {
@@ -294,7 +315,7 @@ impl Poller {
                 // Lines are normally named only by the labels in which they differ. Add more labels
                 // here, so that a group or node is shown even if all of the worst series share it.
                 name_labels.extend(spec.labels.iter().map(|label| &*label.name));
-                name_labels.extend(["group", "node", "replica"]);
+                name_labels.extend(self.roles.group_labels().chain(["node", "replica"]));
             }
 
             match self.lines(&expression, &target.legend, &name_labels, &self.names, grid, order) {

@@ -38,6 +38,8 @@ pub struct State {
     pub first_panel: usize,
     /// Whether the slowest operations take the place of the overview's panels.
     pub lists_all_slowest: bool,
+    /// Whether the list of keys takes the place of the panels.
+    pub shows_keys: bool,
     is_paused: bool,
     expression: Option<String>,
     /// The expression being typed, if the prompt is open.
@@ -51,6 +53,7 @@ impl State {
             range,
             first_panel: 0,
             lists_all_slowest: false,
+            shows_keys: false,
             is_paused: false,
             expression: None,
             prompt_text: None,
@@ -103,6 +106,8 @@ impl State {
         }
         let tabs = view.tabs.len().max(1);
         match key.code {
+            KeyCode::Char('?') => self.shows_keys = !self.shows_keys,
+            KeyCode::Esc if self.shows_keys => self.shows_keys = false,
             KeyCode::Esc if self.expression.is_some() => self.expression = None,
             KeyCode::Char('q') | KeyCode::Esc => return true,
             KeyCode::Char('/') => {

@@ -61,7 +61,7 @@ fn view() -> View {
             node: Some("replica 2".into()),
             other_alerts: 2,
             groups: 1,
-            may_affect_more: false,
+            group_names: Vec::new(),
             has_pending: false,
             state: "firing".into(),
             severity: "warning".into(),
@@ -359,4 +359,42 @@ fn shortened_names_stay_distinct() {
         text.contains("append_entries ok 1 ") && text.contains("append_entries ok 2 "),
         "{text}"
     );
+}
+
+#[test]
+fn a_row_and_a_long_legend_name_the_partition() {
+    let mut view = view();
+    view.alerts[0].group_names = vec!["topic=payments, partition=1".into()];
+    view.panels[1].lines[0].name = "follower=2 partition=1 topic=payments".into();
+    let text = render(&view, &State::new(Duration::from_secs(300)));
+    assert!(text.contains("replica 2 in topic=payments, partition=1: Raft follower 2"), "{text}");
+    assert!(text.contains("follower=2 partition=1 payments"), "{text}");
+}
+
+#[test]
+fn the_health_line_is_whole_at_any_width() {
+    let mut view = view();
+    let component = |name: &str| Component {
+        name: name.into(),
+        status: "warning".into(),
+        ..Component::default()
+    };
+    view.health.components =
+        ["consensus", "host", "metrics", "network", "storage"].map(component).into();
+    view.health.reason = Some("consensus has a warning; rules are no longer evaluated".into());
+    for width in [40, 80, 100, 200] {
+        let text = render_plain(&view, &State::new(Duration::from_secs(300)), (width, 30)).unwrap();
+        let words = text.split_whitespace().collect::<Vec<_>>().join(" ");
+        let end = "storage warning consensus has a warning; rules are no longer evaluated";
+        assert!(words.contains(end), "{text}");
+    }
+}
+
+#[test]
+fn a_question_mark_lists_the_keys_until_escape() {
+    let (view, mut state) = (view(), State::new(Duration::from_secs(300)));
+    for (key, lists_keys) in [(KeyCode::Char('?'), true), (KeyCode::Esc, false)] {
+        assert!(!state.handle_key(KeyEvent::new(key, KeyModifiers::NONE), &view));
+        assert_eq!(render(&view, &state).contains("pause or resume"), lists_keys);
+    }
 }

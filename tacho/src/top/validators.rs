@@ -5,12 +5,11 @@ use std::time::Duration;
 
 use ratatui::style::Stylize;
 use ratatui::text::Line as Row;
-use serde::Deserialize;
 use tachometer::catalogue::hotstuff2::Conduct;
 use tachometer::query::InstantSample;
-use tachometer_diagnosis::Layout;
 
 use super::format::format_value;
+use super::names::LabelRoles;
 
 /// A process with this metric has validators.
 pub(super) const STATE: &str = "hotstuff_validator_state";
@@ -20,20 +19,6 @@ pub struct Validator {
     name: String,
     /// Its state, its missed proposals, its missed votes and its power, which is the order of sorting.
     facts: [f64; 4],
-}
-
-/// The roles of labels, from the response of `/page/roles`.
-#[derive(Debug, Deserialize)]
-pub(super) struct LabelRoles {
-    /// The labels that together identify a chain.
-    groups: Vec<String>,
-}
-
-impl Default for LabelRoles {
-    /// Returns the usual roles, for a process that reports none.
-    fn default() -> LabelRoles {
-        LabelRoles { groups: Layout::default().groups() }
-    }
 }
 
 /// Returns one query for all facts, with the misses in `range`. Each is the worst that a node reports.

@@ -167,10 +167,10 @@ pub struct Alert {
     pub node: Option<String>,
     /// The number of other alerts with the same cause.
     pub other_alerts: usize,
-    /// The number of consensus groups that are affected.
+    /// The number of consensus groups that are affected, or 0 if that is unknown.
     pub groups: usize,
-    /// Whether groups share their series, so that `groups` counts only the promoted ones.
-    pub may_affect_more: bool,
+    /// The names of those groups, if they are few.
+    pub group_names: Vec<String>,
     /// Whether any of these alerts is pending.
     pub has_pending: bool,
     pub state: String,
@@ -184,7 +184,7 @@ pub struct Alert {
     /// The labels that all the alerts share, apart from name, severity and component. Empty if
     /// `node` is set.
     pub labels: String,
-    /// The time since the oldest alert became active.
+    /// The time since the cause reached its state and its severity.
     pub age: Option<Duration>,
 }
 

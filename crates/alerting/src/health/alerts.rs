@@ -9,6 +9,7 @@ use super::{METRICS, OTHER};
 use crate::causes::{RowAlert, rows};
 use crate::clusters::Clusters;
 use crate::rules::{Alert, AlertState, Group, GroupState, Rule, Rules};
+use std::cell::LazyCell;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
@@ -246,9 +247,11 @@ fn diagnoses(rules: &Rules, now_ms: i64) -> Vec<DiagnosisReport> {
             && Diagnosis::of(&alert.annotations).is_some()
             && !rules.is_silenced(alert, now_ms)
     });
+    let firing = Vec::from_iter(firing);
+    let mut groups = affected_groups(rules, &firing);
     // Of many alerts in a row that are alike, one is enough to rank their diagnosis.
     let mut last = None;
-    let firing = firing.filter(|alert| {
+    let firing = firing.into_iter().filter(|alert| {
         let key = Some((Diagnosis::of(&alert.annotations), alert.labels.get("severity")));
         std::mem::replace(&mut last, key) != key
     });
@@ -260,13 +263,42 @@ fn diagnoses(rules: &Rules, now_ms: i64) -> Vec<DiagnosisReport> {
         })
         .collect();
     let diagnoses = rows(&alerts, &[]).into_iter().filter_map(|(_, diagnosis)| diagnosis);
-    let report = |Diagnosis { node, instance, cause, text }| DiagnosisReport {
-        node: node.map(truncate_text),
-        instance: instance.map(truncate_text),
-        cause: truncate_text(cause),
-        text: truncate_text(text),
+    let report = |diagnosis| {
+        let (groups, has_more_groups) = groups.remove(&diagnosis).unwrap_or_default();
+        let Diagnosis { node, instance, cause, text } = diagnosis;
+        DiagnosisReport {
+            node: node.map(truncate_text),
+            instance: instance.map(truncate_text),
+            cause: truncate_text(cause),
+            text: truncate_text(text),
+            groups,
+            has_more_groups,
+        }
     };
     diagnoses.take(MAX_HEALTH_ISSUES).map(report).collect()
+}
+
+/// Returns the first groups that the `alerts` of each diagnosis name, and whether there are more.
+fn affected_groups<'a>(
+    rules: &Rules,
+    alerts: &[&'a Alert],
+) -> HashMap<Diagnosis<'a>, (Vec<String>, bool)> {
+    let naming = LazyCell::new(|| Clusters::of(rules).verdict.naming());
+    let mut affected: HashMap<_, (Vec<String>, bool)> = HashMap::new();
+    for alert in alerts {
+        let Some(diagnosis) = Diagnosis::of(&alert.annotations) else { continue };
+        let (names, has_more) = affected.entry(diagnosis).or_default();
+        if *has_more && names.len() == MAX_HEALTH_ISSUES {
+            continue;
+        }
+        *has_more |= alert.labels.get("remainder").is_some();
+        match naming.group_of(&alert.labels).map(|name| truncate_text(&name)) {
+            Some(name) if names.contains(&name) => {}
+            Some(_) if names.len() == MAX_HEALTH_ISSUES => *has_more = true,
+            name => names.extend(name),
+        }
+    }
+    affected
 }
 
 impl Candidates<'_> {

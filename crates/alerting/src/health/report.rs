@@ -121,6 +121,15 @@ pub struct DiagnosisReport {
     pub cause: String,
     /// One sentence with the node, the cause and the evidence.
     pub text: String,
+    /// The consensus groups that its alerts name, such as `orders/7` or `topic=orders, partition=7`.
+    /// It has at most [`MAX_HEALTH_ISSUES`](tachometer_support::limits::MAX_HEALTH_ISSUES) entries,
+    /// and is omitted from the JSON if it is empty.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub groups: Vec<String>,
+    /// Whether the alerts are also about groups that `groups` lacks, because of that limit or
+    /// because they share their series. It is omitted from the JSON if it is `false`.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_more_groups: bool,
 }
 
 /// A problem that degrades monitoring: data is dropped, or rules cannot be evaluated.

@@ -6,16 +6,18 @@
 
 pub(crate) mod absent;
 mod inference;
+pub(crate) mod naming;
 pub(crate) mod roles;
 
 pub(crate) use roles::{id_of, is_identity};
 
 use crate::{Run, Samples};
 use inference::Inference;
+use naming::Naming;
 use roles::Roles;
 use std::collections::{BTreeSet, HashSet};
 use tachometer_catalogue::labels::{GROUP_LABELS, REPLICA_LABELS};
-use tachometer_query::{Labels, QueryError};
+use tachometer_query::{Labels, QueryError, is_label_name};
 use tachometer_support::sort;
 
 /// A query for the [`Relays`]. It uses series that only a relay has about other processes.
@@ -93,6 +95,19 @@ impl Roster {
     /// Whether the groups of some node share their series.
     pub fn has_remainder(&self) -> bool {
         self.replica_labels.contains("remainder")
+    }
+
+    /// Returns the labels in which the replicas differ.
+    pub fn varying_labels(&self) -> BTreeSet<String> {
+        let varies = |name: &&String| {
+            self.identities.windows(2).any(|pair| pair[0].get(name) != pair[1].get(name))
+        };
+        let names = self.replica_labels.iter().filter(|name| is_label_name(name));
+        sort::inserted(names.filter(varies).cloned())
+    }
+
+    pub fn naming(&self) -> Naming {
+        Naming::new(self, self.varying_labels())
     }
 
     /// Whether a visible replica may be in `cluster`. Without any labels, that may be any cluster.

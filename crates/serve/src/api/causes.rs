@@ -7,21 +7,26 @@
 //! ```
 //!
 //! The most important cause comes first. `diagnosis` is `null` unless the cause is about a Raft
-//! cluster. `groups` is the number of consensus groups that the alerts name.
+//! cluster. `groups` is the number of consensus groups that the alerts name, and `named` lists
+//! them if they are few. `since` is when the cause reached its state and its severity.
 //! `alerts` holds positions in the update's
 //! list of alerts, rule by rule, with each rule's worst alert first. An [`AlertFilter`] can omit
 //! alerts from that list, but the other fields always describe all alerts of the cause.
 
 use super::serialize::to_json;
-use super::{ActiveAlerts, AlertFilter, ApiError};
-use crate::json::{Value, list, object};
+use super::{ActiveAlerts, AlertFilter, ApiError, LabelRoles};
+use crate::json::{Value, list, object, omit_if_none};
 use serde_json::Value as JsonTree;
+use std::collections::BTreeSet;
 use tachometer_alerting::causes::{Cause, RowAlert, rows};
 use tachometer_alerting::rules::AlertState;
 use tachometer_diagnosis::Diagnosis;
 use tachometer_query::Labels;
 use tachometer_query::calendar::{parse_rfc3339, rfc3339};
 use tachometer_support::sort::sort_by;
+
+/// The most groups that a cause names.
+const MAX_NAMED_GROUPS: usize = 3;
 
 /// A pending or firing alert.
 pub(super) struct AlertEntry<'a> {
@@ -47,7 +52,7 @@ struct RuleAlerts<'a> {
 pub(super) fn summarize<V: Value>(
     entries: &[AlertEntry<'_>],
     alert_filter: AlertFilter<'_>,
-    cluster_labels: &[String],
+    roles: &LabelRoles,
     alert_json: impl Fn(usize) -> V,
 ) -> Result<ActiveAlerts, ApiError> {
     let labels: Vec<&Labels> = entries.iter().map(|entry| entry.labels).collect();
@@ -58,12 +63,12 @@ pub(super) fn summarize<V: Value>(
             state,
         })
         .collect();
-    let is_in_group = |index: &usize| match (alert_filter.group, labels[*index].get("group")) {
-        (Some(selected_group), Some(group)) => selected_group == group,
-        _ => true,
+    let is_in_group = |index: &usize| {
+        let mut wanted = alert_filter.labels.iter();
+        wanted.all(|(name, value)| labels[*index].get(name).is_none_or(|own| own == *value))
     };
     let mut listed_indices = Vec::new();
-    let causes = rows(&alerts, cluster_labels).into_iter().map(|(cause, diagnosis)| {
+    let causes = rows(&alerts, &roles.clusters).into_iter().map(|(cause, diagnosis)| {
         let rules = group_by_rule(&cause, entries);
         let start = listed_indices.len();
         for rule in &rules {
@@ -71,18 +76,26 @@ pub(super) fn summarize<V: Value>(
             listed_indices.extend(indices.take(alert_filter.max_per_rule));
         }
         let positions = start..listed_indices.len();
-        let groups = cause.group_count(&labels);
+        let own_labels = || cause.alerts.iter().map(|index| labels[*index]);
+        let groups = BTreeSet::from_iter(own_labels().filter_map(|it| roles.naming.group_of(it)));
+        // The alerts of a remainder are about groups that have no name.
+        let is_named = (1..=MAX_NAMED_GROUPS).contains(&groups.len())
+            && own_labels().all(|labels| labels.get("remainder").is_none());
         // The alerts of a cause are ordered with the firing and most severe ones first.
         let worst = &entries[cause.alerts[0]];
-        let same_state =
-            cause.alerts.iter().map(|index| &entries[*index]).filter(|e| e.state == worst.state);
-        let since_ms = same_state.map(|entry| entry.since_ms).min().unwrap_or(worst.since_ms);
+        let is_as_bad = |entry: &&AlertEntry<'_>| {
+            entry.state == worst.state
+                && entry.labels.get("severity") == worst.labels.get("severity")
+        };
+        let as_bad = cause.alerts.iter().map(|index| &entries[*index]).filter(is_as_bad);
+        let since_ms = as_bad.map(|entry| entry.since_ms).min().unwrap_or(worst.since_ms);
         object! {
             "node": cause.node.as_deref(),
             "state": worst.state.as_str(),
             "severity": worst.labels.get("severity"),
             "since": rfc3339(since_ms),
-            "groups": groups,
+            "groups": groups.len(),
+            "named": omit_if_none(is_named.then(|| list(groups.iter().map(String::as_str)))),
             "rules": list(rules.iter().map(|rule| counts_json(rule, entries))),
             "alerts": list(positions),
             "diagnosis": diagnosis.map(diagnosis_json),
@@ -127,7 +140,7 @@ fn counts_json(rule: &RuleAlerts<'_>, entries: &[AlertEntry<'_>]) -> impl Value 
 pub(super) fn summarize_json(
     text: &str,
     alert_filter: AlertFilter<'_>,
-    cluster_labels: &[String],
+    roles: &LabelRoles,
 ) -> Option<Result<ActiveAlerts, ApiError>> {
     let alerts: Vec<JsonTree> = serde_json::from_str(text).ok()?;
     let labels_of = |object: &JsonTree| {
@@ -148,7 +161,7 @@ pub(super) fn summarize_json(
         since_ms: alert["activeAt"].as_str().and_then(parse_rfc3339).unwrap_or_default(),
         badness: alert["value"].as_str().and_then(|value| value.parse().ok()).unwrap_or_default(),
     });
-    Some(summarize(&entries.collect::<Vec<_>>(), alert_filter, cluster_labels, |index| {
+    Some(summarize(&entries.collect::<Vec<_>>(), alert_filter, roles, |index| {
         alerts[index].clone()
     }))
 }
@@ -169,8 +182,8 @@ mod tests {
         let mut remainder = alert(0);
         remainder["labels"]["group"] = json!(OTHER_GROUPS);
         let text = JsonTree::from_iter((0..40).map(alert).chain([remainder])).to_string();
-        let alert_filter = AlertFilter { max_per_rule: 1, group: None };
-        let Some(Ok(active)) = summarize_json(&text, alert_filter, &[]) else {
+        let alert_filter = AlertFilter { max_per_rule: 1, labels: &[] };
+        let Some(Ok(active)) = summarize_json(&text, alert_filter, &LabelRoles::default()) else {
             panic!("a summary")
         };
         let parse = |text: &str| serde_json::from_str::<JsonTree>(text).unwrap();
@@ -178,6 +191,29 @@ mod tests {
         assert_eq!(parse(&active.alerts), json!([alert(39)]));
         let causes = parse(&active.causes);
         assert_eq!((&causes[0]["node"], &causes[0]["groups"]), (&json!("node 3"), &json!(40)));
-        assert!(summarize_json("null", alert_filter, &[]).is_none());
+        assert!(summarize_json("null", alert_filter, &LabelRoles::default()).is_none());
+    }
+
+    #[test]
+    fn a_row_names_its_groups_and_dates_from_its_severity() {
+        let alert = |topic: &str, severity: &str, since: &str| {
+            let labels = json!({
+                "alertname": "RaftFollowerLag", "follower": "3", "severity": severity,
+                "topic": topic, "partition": "1",
+            });
+            json!({ "labels": labels, "state": "firing", "activeAt": since })
+        };
+        let (early, late) = ("2023-11-14T22:13:20Z", "2023-11-14T22:20:00Z");
+        let alerts = json!([alert("a", "warning", early), alert("b", "critical", late)]);
+        let alert_filter = AlertFilter { max_per_rule: 5, labels: &[("topic", "a")] };
+        let active = summarize_json(&alerts.to_string(), alert_filter, &LabelRoles::default());
+        let Some(Ok(active)) = active else { panic!("a summary") };
+        let parse = |text: &str| serde_json::from_str::<JsonTree>(text).unwrap();
+        let cause = &parse(&active.causes)[0];
+        assert_eq!(
+            json!([cause["groups"], cause["named"], cause["since"]]),
+            json!([2, ["topic=a, partition=1", "topic=b, partition=1"], late])
+        );
+        assert_eq!(parse(&active.alerts), json!([alerts[0]]));
     }
 }

@@ -5,7 +5,8 @@
 //!   column.
 //! - `range` and `step`: the dashboard's time range and resolution. They determine the duration
 //!   that replaces `$window` in the expressions.
-//! - `limit` and `group`: select the alerts to list (see [`AlertFilter`]).
+//! - `limit`, `group` and `label` (repeated, as `NAME=VALUE`): select the alerts to list (see
+//!   [`AlertFilter`]).
 //!
 //! The response is one dashboard update:
 //!
@@ -155,10 +156,12 @@ impl Api {
             latest.and_then(|latest| latest.unix_time().as_millis().try_into().ok()).unwrap_or(now)
         };
 
-        let alert_filter = AlertFilter { max_per_rule: limit(form)?, group: form.first("group") };
+        let mut labels = Vec::from_iter(form.all("label").filter_map(|pair| pair.split_once('=')));
+        labels.extend(form.first("group").map(|group| ("group", group)));
+        let alert_filter = AlertFilter { max_per_rule: limit(form)?, labels: &labels };
         let (active, rule_warnings) = match &self.rules {
             Some(rules) => {
-                (rules.alerts_by_cause(alert_filter, &self.cluster_labels())?, rules.warnings()?)
+                (rules.alerts_by_cause(alert_filter, &self.label_roles())?, rules.warnings()?)
             }
             None => (self.remote_alerts(time_ms, alert_filter)?, "[]".to_owned()),
         };
@@ -226,8 +229,8 @@ impl Api {
 
     /// Without these features, alerts are not grouped.
     #[cfg(not(all(feature = "history", feature = "rules")))]
-    fn cluster_labels(&self) -> Vec<String> {
-        Vec::new()
+    fn label_roles(&self) -> super::LabelRoles {
+        super::LabelRoles::default()
     }
 
     /// Returns the backend's alerts, or an empty list if there is no backend. The alerts are `null`
@@ -251,7 +254,7 @@ impl Api {
         };
         #[cfg(all(feature = "history", feature = "rules"))]
         if let Some(active) =
-            super::causes::summarize_json(&alerts, alert_filter, &self.cluster_labels())
+            super::causes::summarize_json(&alerts, alert_filter, &self.label_roles())
         {
             return active;
         }

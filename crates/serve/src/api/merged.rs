@@ -2,7 +2,7 @@
 
 use super::causes::summarize_json;
 use super::forward::RULES_PARAMETERS;
-use super::{ActiveAlerts, AlertFilter, ApiError, Form, JsonResult, RulesProvider};
+use super::{ActiveAlerts, AlertFilter, ApiError, Form, JsonResult, LabelRoles, RulesProvider};
 use crate::backend::{Backend, BackendError};
 use serde_json::{Value, json};
 use std::collections::HashMap;
@@ -159,14 +159,14 @@ impl RulesProvider for MergedRules {
     fn alerts_by_cause(
         &self,
         alert_filter: AlertFilter<'_>,
-        cluster_labels: &[String],
+        roles: &LabelRoles,
     ) -> Result<ActiveAlerts, ApiError> {
         let remote = self.backend_alerts(HTTP_LIVE_BACKEND_GAP);
         if remote.is_empty() {
-            return self.local.alerts_by_cause(alert_filter, cluster_labels);
+            return self.local.alerts_by_cause(alert_filter, roles);
         }
-        summarize_json(&self.merge_alerts(remote)?.to_string(), alert_filter, cluster_labels)
-            .unwrap_or_else(|| self.local.alerts_by_cause(alert_filter, cluster_labels))
+        summarize_json(&self.merge_alerts(remote)?.to_string(), alert_filter, roles)
+            .unwrap_or_else(|| self.local.alerts_by_cause(alert_filter, roles))
     }
 
     fn warnings(&self) -> JsonResult {

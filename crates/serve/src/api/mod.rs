@@ -129,11 +129,11 @@ pub(super) trait RulesProvider: Send + Sync {
     /// The `data` of `/api/v1/alerts`.
     fn alerts(&self) -> JsonResult;
 
-    /// The alerts that are pending or firing, grouped by cause. `cluster_labels` separate clusters.
+    /// The alerts that are pending or firing, grouped by cause.
     fn alerts_by_cause(
         &self,
         alert_filter: AlertFilter<'_>,
-        cluster_labels: &[String],
+        roles: &LabelRoles,
     ) -> Result<ActiveAlerts, ApiError>;
 
     /// Returns a JSON array of `[name, explanation]` for each rule that reads a missing metric or
@@ -166,8 +166,18 @@ pub(super) struct ActiveAlerts {
 pub(super) struct AlertFilter<'a> {
     /// The maximum number of alerts of one rule in each cause.
     max_per_rule: usize,
-    /// If set, omits the alerts whose `group` label has a different value.
-    group: Option<&'a str>,
+    /// Omits the alerts that have another value for one of these labels.
+    labels: &'a [(&'a str, &'a str)],
+}
+
+/// The roles of labels by which alerts are grouped. Without these features, they are not.
+#[derive(Default)]
+pub(super) struct LabelRoles {
+    /// The labels that separate clusters.
+    #[cfg(all(feature = "history", feature = "rules"))]
+    clusters: Vec<String>,
+    #[cfg(all(feature = "history", feature = "rules"))]
+    naming: tachometer_diagnosis::Naming,
 }
 
 /// The response of a remote server, or `None` if the call is handled locally.

@@ -2,7 +2,7 @@
 //! dashboard and `tacho top`.
 
 use super::parameters::time;
-use super::{Api, Form, JsonResult};
+use super::{Api, Form, JsonResult, LabelRoles};
 use serde_json::json;
 use tachometer_query::Context;
 
@@ -15,6 +15,7 @@ impl Api {
         let roles = json!({
             "clusters": layout.clusters(),
             "groups": layout.groups(),
+            "names": layout.naming().varying_labels(),
             "places": layout.places(),
             "doubt": layout.doubt(),
         });
@@ -22,16 +23,17 @@ impl Api {
         Ok(roles.to_string())
     }
 
-    /// Returns the labels that separate clusters. This reads no series, so the operator's setting is
+    /// Returns the roles for grouping alerts. This reads no series, so the operator's setting is
     /// applied to what the last call of `/page/roles` found, if there was one.
-    pub(super) fn cluster_labels(&self) -> Vec<String> {
-        let mut names = self.layout.lock().clusters();
+    pub(super) fn label_roles(&self) -> LabelRoles {
+        let layout = self.layout.lock().clone();
+        let mut names = layout.clusters();
         for (name, role) in self.rules.iter().flat_map(|rules| rules.label_roles()) {
             names.retain(|known| *known != name);
             if role == "cluster" {
                 names.push(name);
             }
         }
-        names
+        LabelRoles { clusters: names, naming: layout.naming() }
     }
 }

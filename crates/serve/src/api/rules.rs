@@ -4,7 +4,7 @@
 use super::causes::{AlertEntry, summarize};
 use super::parameters::{matches_any, selectors, time_range};
 use super::serialize::{decimal_number, quoted, to_json};
-use super::{ActiveAlerts, AlertFilter, ApiError, Form, JsonResult, RulesProvider};
+use super::{ActiveAlerts, AlertFilter, ApiError, Form, JsonResult, LabelRoles, RulesProvider};
 use crate::events::{EventLog, LazyEvent};
 use crate::json::{self, Json, Value, list, object, omit_if_none};
 use crate::query_string::excerpt;
@@ -69,7 +69,7 @@ impl RulesProvider for Evaluator {
     fn alerts_by_cause(
         &self,
         alert_filter: AlertFilter<'_>,
-        cluster_labels: &[String],
+        roles: &LabelRoles,
     ) -> Result<ActiveAlerts, ApiError> {
         let view = self.view();
         let mut alerts = Vec::new();
@@ -88,7 +88,7 @@ impl RulesProvider for Evaluator {
                 });
             }
         }
-        summarize(&entries, alert_filter, cluster_labels, |index| alert_json(alerts[index]))
+        summarize(&entries, alert_filter, roles, |index| alert_json(alerts[index]))
     }
 }
 

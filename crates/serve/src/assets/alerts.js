@@ -2,8 +2,8 @@
 
 import { byId, make, prose } from "./dom.js";
 import { clock, counted, inUnit, lasting, moment, usualSeverity } from "./format.js";
-import { showGroup } from "./groups.js";
-import { causeName, labelName } from "./nodes.js";
+import { showGroupOf } from "./groups.js";
+import { causeName, groupLabels, groupName, groupOf, labelName } from "./nodes.js";
 
 /** The number of alerts of each rule that a row lists. The server sends the worst. */
 export const ALERTS_PER_RULE = 5;
@@ -27,10 +27,12 @@ const labelsOf = ({ labels }) => JSON.stringify(Object.entries(labels).sort());
 
 /** One alert of a cause. */
 function detail({ labels, annotations = {}, value, state }) {
-  const { alertname, severity = "", component, group, ...others } = labels;
+  const { alertname, severity = "", component, ...others } = labels;
+  const group = groupName(labels);
+  for (const name of Object.keys(groupOf(labels))) delete others[name];
   const names = Object.entries(others).map(([name, text]) => `${labelName(name, Object.keys(others))} ${text}`);
   const about = [alertname, state, `value ${inUnit(Number(value), "number")}`, ...names, component ? `component ${component}` : ""];
-  const link = group && make("button", { type: "button", class: "link", title: "Show only this group", onclick: () => showGroup(group) }, group);
+  const link = group && make("button", { type: "button", class: "link", title: "Show only this group", onclick: () => showGroupOf(labels) }, group);
   return make("li", { class: `said ${severity}`, "data-alert": alertname, "data-kind": state },
     make("p", {}, make("strong", {}, annotations.summary || alertname), ...prose(annotations.description ? `: ${annotations.description}` : "")),
     make("p", { class: "quiet" }, link, link ? " · " : "", about.filter(Boolean).join(" · ")));
@@ -64,17 +66,17 @@ function describe(element, cause) {
   }
 }
 
-/** The badge with the number of a cause's groups. `hasRows` says that groups share their series, so that only a few have alerts. */
+/** The badge with the number of a cause's groups. `hasRows` says that groups share their series, so that the alerts cannot count them. */
 function affected({ groups }, hasRows) {
-  return groups > 1 ? make("span", { class: "badge affected" }, `${hasRows ? "at least " : ""}${counted(groups, "group")}`) : null;
+  return groups > 1 && !hasRows ? make("span", { class: "badge affected" }, counted(groups, "group")) : null;
 }
 
 /** A cause: the node at fault, the groups that it affects, what is wrong, and what to check next. */
 function row(cause, now, hasRows) {
-  const { groups, state, diagnosis, alerts: [{ labels }] } = cause;
+  const { groups, named, state, diagnosis, alerts: [{ labels }] } = cause;
   const node = cause.node && causeName(cause.node);
   const severity = cause.severity ?? "";
-  const isInOneGroup = groups === 1 && !cause.alerts.some((alert) => alert.labels.remainder);
+  const isNamed = named && (groups === 1 || !hasRows);
   const isResolved = state === "resolved";
   const since = seconds(cause.since);
   const [badge, tone] = isResolved ? [state, "good"] : isFiring(cause) ? [severity || state, usualSeverity(severity)] : [state, state];
@@ -84,7 +86,7 @@ function row(cause, now, hasRows) {
       node ? make("strong", { class: "node" }, node) : null,
       affected(cause, hasRows),
       diagnosis?.text ? null : make(node ? "span" : "strong", { class: "lead" }),
-      isInOneGroup && labels.group ? make("span", { class: "quiet" }, `in ${labels.group}`) : null,
+      isNamed ? make("span", { class: "quiet" }, `in ${named.join("; ")}`) : null,
       make("span", { class: "when", title: isResolved ? "" : `for ${lasting(now - since)}` },
         isResolved ? `resolved at ${clock(cause.resolvedAt)}` : `${state} since ${moment(since)}`)),
     diagnosis?.text ? make("p", { class: "lead diagnosis" }) : null,
@@ -141,7 +143,7 @@ function heading(active, pending, group, elsewhere) {
   return `${counts.join(", ") || "No alerts"}${scope}${elsewhere ? ` (${elsewhere} more in other groups)` : ""}`;
 }
 
-/** Shows the causes of a tick, the most important first. `group` is the filter with which the tick was requested. */
+/** Shows the causes of a tick, the most important first. `group` names the filter with which the tick was requested. */
 export function showAlerts({ alerts, causes, notes = [] }, group, now, hasRows = false) {
   if (group !== shownGroup) forget();
   shownGroup = group;
@@ -158,10 +160,10 @@ export function showAlerts({ alerts, causes, notes = [] }, group, now, hasRows =
   if (active.length > 1) trouble += ` and ${active.length - 1} more`;
   const items = [...active.slice(0, ROWS), ...pending.slice(0, ROWS)];
   const title = heading(active.length, pending.length, group, causes.length - all.length);
-  const outline = items.map(({ node, groups, rules, since, diagnosis, alerts: [first] }) => {
-    return [node, groups, rules, since, Boolean(diagnosis?.text), node ?? labelsOf(first)];
+  const outline = items.map(({ node, groups, named, rules, since, diagnosis, alerts: [first] }) => {
+    return [node, groups, named, rules, since, Boolean(diagnosis?.text), node ?? labelsOf(first)];
   });
-  const signature = JSON.stringify([title, group, hasRows, labelName("replica"), outline, gone.map((one) => one.resolvedAt), notes]);
+  const signature = JSON.stringify([title, group, hasRows, groupLabels(), labelName("replica"), outline, gone.map((one) => one.resolvedAt), notes]);
   if (signature === shown) {
     const elements = byId("alerts").querySelectorAll(".alert");
     items.forEach((cause, index) => describe(elements[index], cause));

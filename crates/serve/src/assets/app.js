@@ -11,7 +11,7 @@ import { clock, lasting, moment } from "./format.js";
 import { loadGroups, showSearch, startSearch, useBundles } from "./groups.js";
 import { happened } from "./happened.js";
 import { showHealth } from "./health.js";
-import { chooseNodeWord, labelName, labelRoles } from "./nodes.js";
+import { chooseNodeWord, groupName, groupOf, labelName, labelRoles } from "./nodes.js";
 import { Panel } from "./panel.js";
 import { view } from "./plan.js";
 import { showRange, startRange } from "./range.js";
@@ -120,10 +120,15 @@ async function updateOverview() {
   for (const panel of panels.values()) if (panel.isShown) panel.slowest?.updatePreview();
 }
 
+/** The name of the group to which the `parameters` of a stream restrict its alerts, or null. */
+function groupIn(parameters) {
+  return groupName(Object.fromEntries(parameters.getAll("label").map((pair) => pair.split(/=(.*)/s)))) || null;
+}
+
 /** Restarts the stream if its queries have changed. A panel only knows its queries once it has loaded. */
 function renewStream() {
   const isLoading = [...panels.values()].some((panel) => panel.isShown && panel.isLoading);
-  const isForOtherGroup = new URLSearchParams(streamed).get("group") !== (state.filter.group ?? null);
+  const isForOtherGroup = groupIn(new URLSearchParams(streamed)) !== (groupName(state.filter) || null);
   if ((!isLoading || isForOtherGroup) && signature() !== streamed) live.renew();
 }
 
@@ -140,7 +145,7 @@ function refit() {
 
 function wanted() {
   const parameters = new URLSearchParams({ limit: ALERTS_PER_RULE });
-  if (state.filter.group !== undefined) parameters.set("group", state.filter.group);
+  for (const [name, value] of Object.entries(groupOf(state.filter))) parameters.append("label", `${name}=${value}`);
   // Health and alerts are in the title, too; nobody sees the rest.
   if (document.hidden) return parameters;
   const queries = new Set();
@@ -181,7 +186,7 @@ function onTick(tick, parameters) {
   showState();
   // A backend that does not answer is not one without alerts.
   if (tick.causes) {
-    showLatestAlerts = () => showAlerts(tick, parameters.get("group"), tick.now ?? tick.time, hasRows);
+    showLatestAlerts = () => showAlerts(tick, groupIn(parameters), tick.now ?? tick.time, hasRows);
     showLatestAlerts();
   }
   if (before !== null && before.run !== tick.run) {

@@ -2,22 +2,41 @@
 
 import { ask } from "./api.js";
 import { byId, make } from "./dom.js";
+import { groupLabels, groupName, groupOf, labelRoles } from "./nodes.js";
 import { change, state } from "./state.js";
 
 /** The maximum number of suggestions. */
 const SUGGESTIONS = 20;
 
 let names = [];
+/** The labels of each group, by its name. */
+let labelsByName = new Map();
 let loading = null;
 /** Metrics that every group has. Finding the groups among their series is much cheaper than among all series. */
 let witnesses = [];
 
-export const showGroup = (group) => change({ filter: { ...state.filter, group } });
+/** Restricts the page to the group in `labels`, or to none if they name none. */
+export function showGroupOf(labels) {
+  const others = Object.entries(state.filter).filter(([name]) => !groupLabels().includes(name));
+  change({ filter: { ...Object.fromEntries(others), ...groupOf(labels) } });
+}
+
+export const showGroup = (group) => showGroupOf({ group });
+
+/** Returns the labels of each group. The listener has found any other than `group` in `raft_node_info`. */
+async function findGroups() {
+  if (labelRoles.names.every((name) => name === "group")) {
+    return (await ask("label/group/values", { "match[]": witnesses })).map((group) => ({ group }));
+  }
+  const { result } = await ask("query", { query: `count by (${groupLabels().join(", ")}) (raft_node_info)` });
+  return result.map(({ metric }) => metric).filter(groupName);
+}
 
 /** Reloads the names of the groups, and shows the search box if there are several. */
 export function loadGroups() {
-  loading ??= ask("label/group/values", { "match[]": witnesses }).then((found) => {
-    names = found.sort(new Intl.Collator("en", { numeric: true }).compare);
+  loading ??= findGroups().then((found) => {
+    labelsByName = new Map(found.map((labels) => [groupName(labels), labels]));
+    names = [...labelsByName.keys()].sort(new Intl.Collator("en", { numeric: true }).compare);
     byId("search").hidden = names.length < 2;
     suggest();
   }).catch(() => { /* The previous names remain. */ }).finally(() => { loading = null; });
@@ -46,15 +65,14 @@ async function submit() {
   const input = byId("group");
   const text = input.value.trim();
   if (!text) {
-    const { group, ...filter } = state.filter;
-    if (group !== undefined) change({ filter });
+    if (groupName(state.filter)) showGroupOf({});
     return;
   }
   if (!names.includes(text)) await loadGroups();
   const found = matching();
   const candidates = [found.filter((name) => name === text), found.filter((name) => name.endsWith(`/${text}`)), found];
   const [group] = candidates.find((all) => all.length === 1) ?? [];
-  if (group !== undefined) { showGroup(group); return; }
+  if (group !== undefined) { showGroupOf(labelsByName.get(group)); return; }
   const none = names.includes("(other)") ? `No group with charts of its own matches "${text}".` : `No group matches "${text}".`;
   input.setCustomValidity(found.length ? `${found.length} groups match. Type more of the name.` : none);
   input.reportValidity();
@@ -62,7 +80,7 @@ async function submit() {
 
 /** Shows the current filter in the search box. */
 export function showSearch() {
-  byId("group").value = state.filter.group ?? "";
+  byId("group").value = groupName(state.filter);
   byId("group").setCustomValidity("");
 }
 

@@ -1,7 +1,7 @@
 // @ts-check
 // Queries the facts about a Raft cluster, and joins them into one record for each node.
 //
-// A series is recorded by a *process*, which its labels `instance` and `replica` identify. Either label can be missing. Its label
+// A series is recorded by a *process*, which the labels in `labelRoles.places` identify. Any of them can be missing. Its label
 // `node` or `follower` names the node that it is about. The queries aggregate over groups, so the size of the result depends only on
 // the number of nodes.
 
@@ -34,7 +34,7 @@ const FACT = "fact";
  * @param {boolean} hasMedian Whether to read the median of the appends too.
  */
 export function factsQuery(prefix, hasMedian) {
-  const process = [...labelRoles.clusters, "instance", "replica"].join(", ");
+  const process = [...labelRoles.clusters, ...labelRoles.places].join(", ");
   const appends = `${prefix}log_append_duration_seconds`;
   /** A quantile of the appends, over the windows of the diagnosis. @param {number} quantile */
   const recent = (quantile) => ["15s", "$window"].map((window) => {
@@ -75,7 +75,7 @@ export function factsQuery(prefix, hasMedian) {
     writing: `max by (${process}) (${prefix}operations_oldest_age_seconds{operation="log_write"} or ${unflushed})`,
     target: "max by (instance, node) (fleet_target_node)",
     up: "max by (instance) (fleet_target_up)",
-    known: `count by (${process}) (raft:node_known:timestamp_seconds and on (instance) fleet_target_up == 0)`,
+    known: `count by (${labelRoles.clusters.join(", ")}, instance, replica) (raft:node_known:timestamp_seconds and on (instance) fleet_target_up == 0)`,
   };
   return Object.entries(facts).map(([name, text]) => `label_replace(${text}, "${FACT}", "${name}", "", "")`).join(" or ");
 }
@@ -89,7 +89,7 @@ export const replicasOf = (result) => Number(result.find(({ metric }) => metric[
 /** @param {Fact} fact */
 const clusterOf = ({ labels }) => labelRoles.clusters.map((name) => labels[name]).filter(Boolean).join(" ");
 /** @param {Fact} fact */
-const processOf = (fact) => JSON.stringify([clusterOf(fact), fact.labels.instance, fact.labels.replica]);
+const processOf = (fact) => JSON.stringify([clusterOf(fact), ...labelRoles.places.map((name) => fact.labels[name])]);
 /** @param {Fact} fact */
 const roleOf = ({ labels }) => ROLES[Number(labels.role)];
 /** @param {Fact[]} facts */

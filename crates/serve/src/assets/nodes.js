@@ -15,9 +15,32 @@ export const labelRoles = {
   clusters: CLUSTERS,
   /** Labels that together identify a consensus group. */
   groups: [...CLUSTERS, "group", "shard", "partition"],
+  /** Those of `groups` in which the groups of a cluster are known to differ. @type {string[]} */
+  names: [],
   /** Labels in which the replicas of a group can differ. */
   places: ["instance", "exported_instance", "pod", "host", "rack", "zone", "replica", "node_id"],
 };
+
+/** The labels that name a group within its cluster. */
+export const groupLabels = () => labelRoles.groups.filter((name) => !labelRoles.clusters.includes(name));
+
+/**
+ * The labels among `labels` that name a group.
+ * @param {Labels} labels
+ * @returns {Labels}
+ */
+export const groupOf = (labels) => Object.fromEntries(groupLabels().filter((name) => labels[name]).map((name) => [name, labels[name]]));
+
+/**
+ * The name of the group in `labels`, or "" if there is none. `naming.rs` in the diagnosis writes the same.
+ * @param {Labels} labels
+ * @returns {string}
+ */
+export function groupName(labels) {
+  const names = Object.keys(groupOf(labels));
+  if (names.length === 1 && names[0] === "group") return labels.group;
+  return names.map((name) => `${name}=${labels[name]}`).join(", ");
+}
 
 /**
  * Restores a series' own label `node`, which a target's label of that name displaces on Kubernetes.

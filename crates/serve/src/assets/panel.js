@@ -8,7 +8,7 @@ import { EventList } from "./events.js";
 import { noteData, shownRange } from "./extent.js";
 import { inUnit, moment, named, telling } from "./format.js";
 import { Columns, QUANTILES, RECENT, drawHeatmap } from "./heatmap.js";
-import { labelName } from "./nodes.js";
+import { groupLabels, labelName } from "./nodes.js";
 import { POINTS, plan, timesOf, view } from "./plan.js";
 import { filtered } from "./promql.js";
 import { Slowest } from "./slowest.js";
@@ -281,7 +281,7 @@ export class Panel {
     this.names = telling(labels).filter((name) => name !== "__name__" || this.spec.targets.length === 1);
     // The worst series often share a group or a node, which must still be named.
     const declared = (this.spec.labels ?? []).map(({ name }) => name);
-    if (this.isLarge) this.names = [...new Set(["group", ...declared, "node", "replica", ...this.names])];
+    if (this.isLarge) this.names = [...new Set([...groupLabels(), ...declared, "node", "replica", ...this.names])];
     const { splitBy = TOTAL } = this.spec;
     if (splitBy !== TOTAL && !this.names.includes(splitBy)) this.names.push(splitBy);
     const unlabelled = this.asked[0]?.summed ? "total" : splitBy === TOTAL ? this.spec.title : `no ${labelName(splitBy)}`;

@@ -4,7 +4,7 @@
 import { ask } from "./api.js";
 import { failure, make } from "./dom.js";
 import { counted, inUnit, moment, named, telling } from "./format.js";
-import { REPORTERS, nodesOf } from "./nodes.js";
+import { REPORTERS, groupLabels, nodesOf } from "./nodes.js";
 import { matchers } from "./promql.js";
 import { change, state } from "./state.js";
 
@@ -69,7 +69,7 @@ function table(operations) {
   const swatch = (stage) => make("span", { class: "swatch", colour: colourOf(stage) });
   // The group and the node are named even if all operations share them.
   const different = telling(operations.map(({ labels }) => labels)).filter((name) => ![...REPORTERS, "instance"].includes(name));
-  const names = [...new Set(["group", ...different])];
+  const names = [...new Set([...groupLabels(), ...different])];
   const hasSeveralMetrics = operations.some(({ metric }) => metric !== operations[0].metric);
   const rows = operations.map((operation) => {
     const { metric, labels, id, start, duration, note: remark } = operation;

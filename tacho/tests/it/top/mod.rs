@@ -104,8 +104,8 @@ fn top_follows_a_cluster_through_a_restart() {
 
     // Switch to another section, and enter an expression.
     terminal.press(RIGHT);
-    terminal.wait_for_row(&["╭ Context switches ─"]);
-    terminal.wait_without("╭ Role ─");
+    terminal.wait_for_row(&["╭ In-sync replicas ─"]);
+    terminal.wait_without("╭ Slowest operations");
     terminal.press("/");
     terminal.wait_for_row(&["PromQL: "]);
     terminal.press("sum(raft_running)");

@@ -66,7 +66,7 @@ fn a_row_leads_with_its_diagnosis_and_an_operation_has_its_note() {
 }
 
 #[test]
-fn with_shared_series_the_number_of_groups_is_a_lower_bound() {
+fn with_shared_series_the_number_of_groups_is_left_out() {
     let url = server(|request| {
         let mut body = response(request);
         if request.contains("/bundles") {
@@ -78,7 +78,21 @@ fn with_shared_series_the_number_of_groups_is_a_lower_bound() {
         (200, body.to_string())
     });
     let (_, text, err) = output(tacho("top --once").arg(url));
-    assert!(text.contains("node 3 (at least 3 groups)"), "{text}{err}");
+    assert!(text.contains("node 3 Commits are slow") && !text.contains("3 groups"), "{text}{err}");
+}
+
+#[test]
+fn the_sections_about_the_process_come_last() {
+    let url = server(|request| {
+        let mut body = response(request);
+        if request.contains("/bundles") {
+            let bundle = |id: &str| json!({ "id": id, "title": id, "sections": [{ "title": "", "panels": [] }] });
+            body["data"] = json!([bundle("process"), bundle("raft")]);
+        }
+        (200, body.to_string())
+    });
+    let (_, text, err) = output(tacho("top --once").arg(url));
+    assert!(text.contains("Overview  raft  process"), "{text}{err}");
 }
 
 #[test]
