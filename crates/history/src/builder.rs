@@ -1,6 +1,7 @@
 //! [`HistoryBuilder`], which validates the settings of a history and starts it.
 
 use crate::conditions::Conditions;
+use crate::ending::Ending;
 use crate::limits::LOADING_GRACE;
 use crate::log::{Directory, LogSettings, LogThread, Queue, load_read_only};
 use crate::metrics::SelfMetrics;
@@ -141,6 +142,7 @@ impl HistoryBuilder {
             conditions: Some(conditions),
             owner: Arc::new(StoreOwner::new(store)),
             metrics: SelfMetrics::register(engine.registry(), directory.is_some())?,
+            _ending: if directory.is_some() { Ending::register(engine)? } else { None },
             log: OnceLock::new(),
             is_manual: handle.is_manual(),
             claim,

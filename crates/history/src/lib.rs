@@ -50,6 +50,7 @@ mod builder;
 mod column;
 mod conditions;
 mod encoding;
+mod ending;
 mod float_histogram;
 pub mod formats;
 mod limits;
@@ -75,6 +76,7 @@ pub use metrics::self_monitoring_declarations;
 pub use window::{Window, WindowSeries};
 
 use conditions::{Conditions, Status};
+use ending::Ending;
 use log::LogThread;
 use metrics::SelfMetrics;
 use owner::StoreOwner;
@@ -107,6 +109,8 @@ pub struct History {
 struct SharedStore {
     owner: Arc<StoreOwner>,
     metrics: SelfMetrics,
+    /// `None` without a directory or without self-monitoring.
+    _ending: Option<Arc<Ending>>,
     /// `None` if the history is not attached to an engine.
     conditions: Option<Conditions>,
     log: OnceLock<LogThread>,
@@ -191,6 +195,7 @@ impl History {
         let shared = SharedStore {
             owner,
             metrics,
+            _ending: None,
             conditions: None,
             log,
             is_manual: false,

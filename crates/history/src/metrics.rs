@@ -1,6 +1,7 @@
 //! The history's self-monitoring metrics, which are registered if the engine has self-monitoring
 //! enabled.
 
+use super::ending::EndingMetrics;
 use super::log;
 use super::store::{Store, StoreStats};
 use std::time::Duration;
@@ -70,7 +71,7 @@ tachometer_engine::bundle! {
 
 /// Returns the declarations of the metrics that a history records about itself.
 pub fn self_monitoring_declarations() -> Vec<Bundle> {
-    vec![InMemory::declaration(), OnDisk::declaration()]
+    vec![InMemory::declaration(), OnDisk::declaration(), EndingMetrics::declaration()]
 }
 
 /// The metrics of a history and of its log, if any. Records nothing if self-monitoring is off.

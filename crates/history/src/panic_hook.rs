@@ -8,6 +8,7 @@
 
 use crate::SharedStore;
 use std::panic;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc;
 use std::sync::{Arc, Once, Weak};
 use std::time::{Duration, Instant};
@@ -23,6 +24,14 @@ const MIN_INTERVAL: Duration = Duration::from_secs(1);
 type Registration = (EngineHandle, Weak<SharedStore>);
 
 static REGISTRATIONS: Mutex<Vec<Registration>> = Mutex::new(Vec::new());
+/// The hook cannot use a counter, because the panicking thread may be in the middle of an update.
+/// Relaxed: the thread that takes the hook's snapshot is spawned after the increment.
+static PANICS: AtomicU64 = AtomicU64::new(0);
+
+/// Returns the number of panics since the hook was installed.
+pub(crate) fn panic_count() -> u64 {
+    PANICS.load(Ordering::Relaxed)
+}
 
 /// Registers `history` to receive a final snapshot of `engine` on panic.
 pub(crate) fn watch(engine: EngineHandle, history: &Arc<SharedStore>) {
@@ -30,6 +39,7 @@ pub(crate) fn watch(engine: EngineHandle, history: &Arc<SharedStore>) {
     HOOK.call_once(|| {
         let previous_hook = panic::take_hook();
         panic::set_hook(Box::new(move |info| {
+            PANICS.fetch_add(1, Ordering::Relaxed);
             write_final_snapshots();
             previous_hook(info);
         }));

@@ -12,7 +12,7 @@ use super::DiagnoseArgs;
 use super::report::format_time;
 use crate::access;
 use crate::mirror::Mirror;
-use crate::open::Contents;
+use crate::open::{Contents, Ending};
 use crate::query::fetch_data_end_ms;
 use crate::terminal::{self, escape};
 use crate::time::to_ms;
@@ -32,6 +32,8 @@ pub(super) struct Input {
     pub(super) time_ms: i64,
     /// What is known to be missing from the data at that time.
     pub(super) doubts: Vec<String>,
+    /// How each process ended, by the name of its directory.
+    pub(super) endings: Vec<(String, Ending)>,
 }
 
 /// Returns the URL on the command line. As for `tacho top`, it needs no flag.
@@ -68,15 +70,16 @@ impl Input {
             mirror: Some(mirror),
             time_ms,
             doubts: Vec::new(),
+            endings: Vec::new(),
         })
     }
 
     pub(super) fn of_directories(args: &DiagnoseArgs) -> anyhow::Result<Input> {
         let name = args.directories.join(", ");
-        let Contents { message, early_ends, from, to, source, .. } =
+        let Contents { message, endings, early_ends, from, to, last_at_work, source, .. } =
             Contents::load(&args.directories)?;
         terminal::log(message.trim_end());
-        let time_ms = choose_time(args.at, &name, to_ms(to))?;
+        let time_ms = choose_time(args.at.or(Some(to_ms(last_at_work))), &name, to_ms(to))?;
         ensure!(
             time_ms >= to_ms(from),
             "the data of {name} begins later, at {}",
@@ -86,7 +89,7 @@ impl Input {
         let doubts = ended.map(|end| {
             format!("the data of {} ends earlier, at {}", end.name, format_time(to_ms(end.time)))
         });
-        Ok(Input { name, source, mirror: None, time_ms, doubts: doubts.collect() })
+        Ok(Input { name, source, mirror: None, time_ms, doubts: doubts.collect(), endings })
     }
 
     /// Converts the failure of one of the diagnosis's queries to a message for the user.

@@ -94,6 +94,7 @@ fn diagnose(args: &DiagnoseArgs, report: &mut Report) -> anyhow::Result<()> {
         Input::of_directories(args)?
     };
     report.time_ms = Some(input.time_ms);
+    report.endings.clone_from(&input.endings);
     let source = Mapped::new(input.source.clone());
     let mut settings = Settings::default();
     settings.time_limit = history.backend_time_limit.map_or(settings.time_limit, |span| span.0);

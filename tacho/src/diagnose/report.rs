@@ -6,7 +6,11 @@ use serde_json::{Map, Value, json};
 use tachometer_diagnosis::Fault;
 use tachometer_query::calendar::rfc3339;
 
+use crate::open::Ending;
 use crate::terminal::escape;
+
+/// The most groups that the text names for one fault.
+const MAX_LISTED_GROUPS: usize = 5;
 
 /// The verdict, with its exit code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,6 +31,8 @@ pub(super) struct Report {
     pub(super) doubts: Vec<String>,
     /// What could not be checked. It does not affect the status.
     pub(super) unchecked: Vec<String>,
+    /// How each process ended, by the name of its directory. It does not affect the status.
+    pub(super) endings: Vec<(String, Ending)>,
 }
 
 impl Report {
@@ -54,8 +60,18 @@ impl Report {
             "faults": self.faults.iter().map(fault_json).collect::<Vec<_>>(),
             "doubts": self.doubts,
             "unchecked": self.unchecked,
+            "endings": self.endings.iter().map(ending_json).collect::<Vec<_>>(),
         })
     }
+}
+
+fn ending_json((name, ending): &(String, Ending)) -> Value {
+    json!({
+        "name": name,
+        "how": ending.manner.name(),
+        "time": ending.time.as_secs_f64(),
+        "text": ending.to_string(),
+    })
 }
 
 fn fault_json(fault: &Fault) -> Value {
@@ -68,6 +84,7 @@ fn fault_json(fault: &Fault) -> Value {
         "text": diagnosis.text,
         "advice": diagnosis.advice(),
         "cluster": cluster.collect::<Map<_, _>>(),
+        "groups": fault.groups,
         "evidence": fault.evidence,
     })
 }
@@ -75,6 +92,9 @@ fn fault_json(fault: &Fault) -> Value {
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.write_verdict(f)?;
+        for (name, ending) in &self.endings {
+            writeln!(f, "end of {}: {ending}", escape(name))?;
+        }
         self.unchecked.iter().try_for_each(|gap| writeln!(f, "not checked: {}", escape(gap)))
     }
 }
@@ -100,6 +120,9 @@ impl Report {
                 let labels = fault.cluster.iter().map(|(name, value)| format!("{name}={value:?}"));
                 writeln!(f, "  cluster:  {}", labels.collect::<Vec<_>>().join(", "))?;
             }
+            if !fault.groups.is_empty() {
+                writeln!(f, "  groups:   {}", escape(&list_groups(&fault.groups)))?;
+            }
             for evidence in &fault.evidence {
                 writeln!(f, "  evidence: {}", escape(evidence))?;
             }
@@ -109,6 +132,12 @@ impl Report {
         }
         self.doubts.iter().try_for_each(|doubt| writeln!(f, "\nThere may be more: {doubt}"))
     }
+}
+
+/// Lists the first few groups. A name can contain commas.
+fn list_groups(names: &[String]) -> String {
+    let listed = names[..names.len().min(MAX_LISTED_GROUPS)].join("; ");
+    if names.len() > MAX_LISTED_GROUPS { format!("{listed}; --json lists more") } else { listed }
 }
 
 fn count(number: usize, noun: &str) -> String {

@@ -38,12 +38,16 @@ pub(super) fn is_early(
 }
 
 /// Returns a file with one alerting rule for each of `early_ends`, or `None` if there are none.
-pub(super) fn alert_rules(mut early_ends: Vec<HistoryEnd>) -> anyhow::Result<Option<RuleFile>> {
+/// They fire even if they are evaluated `ahead` of the latest end.
+pub(super) fn alert_rules(
+    mut early_ends: Vec<HistoryEnd>,
+    ahead: Duration,
+) -> anyhow::Result<Option<RuleFile>> {
     early_ends.sort_by_key(|end| end.time);
     let mut rules = Vec::new();
     for HistoryEnd { name, time: end } in early_ends {
         let first = if rules.is_empty() { "first, " } else { "" };
-        let alert = data_ended(end);
+        let alert = data_ended(end.saturating_sub(ahead));
         rules.push(json!({
             "alert": alert.name,
             "expr": alert.expression(),

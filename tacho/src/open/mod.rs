@@ -2,16 +2,17 @@
 //! live, with the dashboard, queries, alerts and `tacho top`.
 //!
 //! Directories are read once and never written. They are served by an engine whose manual clock is
-//! stopped at the time of the last snapshot.
+//! stopped at the last snapshot before the process began to shut down.
 //!
-//! `recorded` reads the stored alerts and health, `early_end` finds processes that ended early, and
-//! `bundles` chooses the panels. `archive` creates and unpacks archives, and `combined` combines
-//! several directories.
+//! `recorded` reads the stored alerts and health, `ending` finds how a process ended, `early_end`
+//! finds processes that ended early, and `bundles` chooses the panels. `archive` creates and unpacks
+//! archives, and `combined` combines several directories.
 
 pub mod archive;
 mod bundles;
 mod combined;
 mod early_end;
+mod ending;
 mod progress;
 mod recorded;
 
@@ -33,6 +34,7 @@ use crate::terminal::{self, escape};
 use crate::text::format_whole_seconds;
 use crate::time::{to_ms, unix_now};
 use combined::CombinedSource;
+pub(crate) use ending::Ending;
 use progress::Progress;
 use recorded::{RecordedState, UNKNOWN_RULE_ADVICE};
 
@@ -99,7 +101,7 @@ struct HistoryServer {
 pub(crate) struct HistoryEnd {
     /// The name of the directory.
     pub(crate) name: String,
-    /// The Unix time of the last snapshot.
+    /// The Unix time of the last snapshot that is read.
     pub(crate) time: Duration,
 }
 
@@ -107,13 +109,16 @@ pub(crate) struct HistoryEnd {
 pub(crate) struct Contents {
     /// A description of each directory.
     pub(crate) message: String,
-    ends: Vec<HistoryEnd>,
-    /// The entries of `ends` that are well before `to`.
+    /// How each process ended, by the name of its directory.
+    pub(crate) endings: Vec<(String, Ending)>,
+    /// The histories that end well before `to`.
     pub(crate) early_ends: Vec<HistoryEnd>,
     /// The Unix time of the earliest snapshot in any directory.
     pub(crate) from: Duration,
     /// The Unix time of the latest snapshot in any directory.
     pub(crate) to: Duration,
+    /// The Unix time to show: `to`, unless the processes that end then had begun to shut down.
+    pub(crate) last_at_work: Duration,
     /// The total number of series.
     series_count: usize,
     pub(crate) source: Arc<dyn Source>,
@@ -134,7 +139,7 @@ impl Contents {
         }
 
         let mut message = String::new();
-        let mut ends = Vec::new();
+        let mut endings = Vec::new();
         let mut earliest = Duration::MAX;
         for (name, history) in &histories {
             // A process that has just started has no snapshots yet.
@@ -149,11 +154,13 @@ impl Contents {
                 message += &format!("  {damage}\n");
             }
             message += &describe_stragglers(history, to)?;
-            ends.push(HistoryEnd { name: name.clone(), time: to });
+            let ending = Ending::read(history, to)?;
+            message += &format!("  {ending}\n");
+            endings.push((name.clone(), ending));
             earliest = earliest.min(from);
         }
-        let latest =
-            ends.iter().map(|end| end.time).max().context("no snapshot has been taken yet")?;
+        let latest = endings.iter().map(|(_, ending)| ending.time).max();
+        let latest = latest.context("no snapshot has been taken yet")?;
 
         let mut early_ends = Vec::new();
         for (name, history) in &histories {
@@ -164,6 +171,14 @@ impl Contents {
             }
         }
 
+        let mut last_at_work = latest;
+        for (name, ending) in &endings {
+            let is_early = early_ends.iter().any(|end| end.name == *name);
+            if !is_early && ending.last_at_work < ending.time {
+                last_at_work = last_at_work.min(ending.last_at_work);
+            }
+        }
+
         let series_count = histories.iter().map(|(_, history)| history.series()).sum();
         let source: Arc<dyn Source> = if histories.len() == 1 {
             let (_, history) = histories.remove(0);
@@ -171,14 +186,29 @@ impl Contents {
         } else {
             Arc::new(CombinedSource(histories))
         };
-        Ok(Contents { message, ends, early_ends, from: earliest, to: latest, series_count, source })
+        Ok(Contents {
+            message,
+            endings,
+            early_ends,
+            from: earliest,
+            to: latest,
+            last_at_work,
+            series_count,
+            source,
+        })
     }
 }
 
 impl HistoryServer {
     fn start(args: &OpenArgs) -> anyhow::Result<HistoryServer> {
-        let Contents { mut message, ends, early_ends, from, to, series_count, source } =
-            Contents::load(&args.directories)?;
+        let contents = Contents::load(&args.directories)?;
+        let Contents { mut message, endings, early_ends, from, series_count, source, .. } =
+            contents;
+        let to = contents.last_at_work;
+        let mut ends = Vec::new();
+        for (name, ending) in endings {
+            ends.push(HistoryEnd { name, time: ending.last_at_work.min(to) });
+        }
         let metric_names = source.label_values("__name__", &[], to_ms(from), to_ms(to))?;
         let mut bundles = bundles::from_catalogue(&metric_names);
         let recorded = RecordedState::read(&source, &ends, args.directories.len() > 1)?;
@@ -202,7 +232,7 @@ impl HistoryServer {
         // if there are any. The rules added below only need to be evaluated at the end.
         let start = if files.is_empty() { to } else { to.saturating_sub(REPLAY_SPAN).max(from) };
         files.push(stored_alert_rules);
-        files.extend(early_end::alert_rules(early_ends)?);
+        files.extend(early_end::alert_rules(early_ends, contents.to - to)?);
         recorded.apply_expected_latency(&mut files);
         bundles.extend(bundles::from_metadata(&source, &bundles));
 
@@ -218,9 +248,14 @@ impl HistoryServer {
 
         health.run_checks();
         message += &rules.read(describe_firing);
-        let issues = health.report().components.into_iter().flat_map(|component| component.issues);
-        for issue in issues.filter(|issue| issue.check.is_some()) {
-            message += &format!("  {}\n", escape(&issue.what));
+        for component in health.report().components {
+            let (checks, others): (Vec<_>, Vec<_>) =
+                component.issues.into_iter().partition(|issue| issue.check.is_some());
+            // The diagnosis of another component's alert may explain the recorded state.
+            let explained = others.iter().map(|issue| issue.state).max();
+            for check in checks.iter().filter(|check| Some(check.state) > explained) {
+                message += &format!("  {}\n", escape(&check.what));
+            }
         }
 
         let settings = listen::settings(Some(args.listen.clone()), &ListenerConfig::default());

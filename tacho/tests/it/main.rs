@@ -19,6 +19,7 @@ mod open;
 mod overhead;
 mod own_rules;
 mod paging;
+mod post_mortem;
 mod profiles;
 mod prometheus;
 mod query;
