@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use tachometer_engine::Kind;
 use tachometer_engine::limits::{ARENA_BYTES, MAX_SHARDS};
 use tachometer_engine::limits::{DEFAULT_CUT_TIMEOUT, DEFAULT_INTERVAL, MIN_INTERVAL};
-use tachometer_engine::naming::{check_label_name, check_label_value};
+use tachometer_engine::naming::{check_label_name, check_label_value, checked_labels};
 use tachometer_engine::{Engine, EngineBuilder, Error, Mode, ProcessSettings};
 
 settings! {
@@ -114,6 +114,8 @@ impl EngineConfig {
                 .and_then(|()| check_label_value(name, value))
                 .map_err(|error| KeyError::from_error(&["engine", "labels", name], error))?;
         }
+        checked_labels(self.labels.clone().into_iter().collect(), Kind::Histogram)
+            .map_err(|error| KeyError::from_error(&["engine", "labels"], error))?;
         Ok(())
     }
 }

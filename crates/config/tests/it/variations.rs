@@ -150,3 +150,27 @@ fn a_prefix_may_end_in_a_slash() {
     let (config, _) = Config::parse_all("[listener]\nprefix = \"/internal/\"\n").unwrap();
     assert!(config.description().contains("127.0.0.1:9464/internal/metrics;"));
 }
+
+#[test]
+fn more_labels_than_an_engine_accepts_are_refused() {
+    for count in [32, 33] {
+        let labels = String::from_iter((0..count).map(|number| format!("l{number} = 'x'\n")));
+        let result = tachometer::config::Config::parse_all(&format!("[engine.labels]\n{labels}"));
+        let names_the_key = result.err().map(|error| error.reason.contains("`engine.labels`"));
+        assert_eq!(names_the_key, (count > 32).then_some(true));
+    }
+}
+
+#[test]
+fn a_yaml_file_is_recognized() {
+    for (text, is_yaml) in [
+        ("groups:\n- name: raft\n", true),
+        ("# Settings\n---\nengine:\n  interval: 1s\n", true),
+        ("enabled: false\n", true),
+        ("[engine]\ninterval 1s\n", false),
+        ("a='b: \n", false),
+    ] {
+        let error = tachometer::config::Config::parse_all(text).unwrap_err();
+        assert_eq!(error.reason.contains("looks like YAML"), is_yaml, "{error}");
+    }
+}
