@@ -204,7 +204,8 @@ impl MonitorBuilder {
         let mut monitor = self.start_without_listener()?;
         monitor.listen(|listener| listener)?;
         monitor.log_location();
-        monitor.started_at = monitor.clock.is_none().then(Instant::now);
+        let has_threads = monitor.clock.is_none() && monitor.idle_engine.is_none();
+        monitor.started_at = has_threads.then(Instant::now);
         Ok(monitor)
     }
 
@@ -226,6 +227,11 @@ impl MonitorBuilder {
             }
         };
 
+        if !shared.enabled {
+            // These sections also bound the memory of recording, which goes on.
+            apply_to_process(&config, &shared, &self.registry)?;
+            return Monitor::disabled(config, &self.registry);
+        }
         check_features(&config)?;
         if !config.history.enabled && !self.alerting.app_files.is_empty() {
             let reason = "the application has rules, which need the history; set `enabled = true` \
@@ -285,6 +291,7 @@ impl MonitorBuilder {
             pusher,
             health,
             engine,
+            idle_engine: None,
             config,
             clock: self.clock,
             started_at: None,

@@ -3,6 +3,7 @@
 mod alerting;
 mod builder;
 mod bundles;
+mod disabled;
 mod error;
 mod rule_files;
 mod rule_set;
@@ -41,6 +42,10 @@ const EARLY_DROP_WINDOW: Duration = Duration::from_secs(1);
 /// [`start()`], [`start_from_file`] and [`Monitor::builder`] create one. Dropping it calls
 /// [`Monitor::stop`], so keep it in a variable in `main`, or call [`Monitor::keep_running`].
 ///
+/// If the configuration has `enabled = false`, it has none of these. Its [engine](Monitor::engine) is
+/// stopped, its [health](Monitor::health) is ready and runs no checks, and [`Monitor::listen`] does
+/// nothing.
+///
 /// Its threads block asynchronous signals such as `SIGTERM`. If a callback or a health check starts
 /// a process, the signals are blocked in that process too. Commands that run as sources start with
 /// no blocked signals.
@@ -56,6 +61,8 @@ pub struct Monitor {
     pusher: Option<tachometer_push::Pusher>,
     health: Health,
     engine: Engine,
+    /// If monitoring is disabled, the engine of an empty registry that keeps `health` ready.
+    idle_engine: Option<Engine>,
     config: Config,
     clock: Option<ManualClock>,
     /// When [`MonitorBuilder::start`] succeeded. `None` with a manual clock, and after

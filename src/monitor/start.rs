@@ -10,7 +10,8 @@ use std::path::PathBuf;
 /// metrics, and keeps a history of them in memory. It evaluates and logs the alerts of registered
 /// bundles, which are sets of metrics that are declared with their alerts. It serves `/metrics`,
 /// the query API, the health endpoints and the dashboard, and logs the dashboard's URL.
-/// `TACHOMETER_*` environment variables override any setting, including the address.
+/// `TACHOMETER_*` environment variables override any setting, including the address, and
+/// `TACHOMETER_ENABLED=false` starts nothing.
 ///
 /// Keep the returned [`Monitor`] until the program ends, or call [`Monitor::keep_running`].
 /// `let _ = …` would drop the monitor at once, which stops it. A warning is then logged if the

@@ -63,10 +63,14 @@ pub(crate) fn load_with(
 pub fn start(
     mut builder: MonitorBuilder,
     mut config: Config,
-    shared: SharedConfig,
+    mut shared: SharedConfig,
     rules: Option<Vec<RuleFile>>,
     built_in_rules: impl FnOnce() -> anyhow::Result<Vec<RuleFile>>,
 ) -> anyhow::Result<Monitor> {
+    // Monitoring is what these commands are for, and they may share an application's environment.
+    if !std::mem::replace(&mut shared.enabled, true) {
+        terminal::log_line("`enabled = false` is ignored; it applies to applications");
+    }
     if let Some(files) = &rules {
         anyhow::ensure!(
             files.is_empty() || config.history.enabled,

@@ -41,6 +41,10 @@ impl Config {
     /// Runs the checks that [`Config::check_for_startup`] adds to those of [`Config::check`].
     pub(super) fn check_startup_requirements(&self, shared: &SharedConfig) -> Result<(), KeyError> {
         shared.check()?;
+        // A missing secret or file must not keep an operator from switching monitoring off.
+        if !shared.enabled {
+            return Ok(());
+        }
         shared.check_canaries(Inputs::Read)?;
         if self.history.enabled
             && let Some(path) = &self.history.directory

@@ -24,6 +24,11 @@ impl Config {
     /// environment variables that overrode a key.
     pub(super) fn describe(&self, shared: &SharedConfig, variables: &[String]) -> String {
         let mut lines = vec![self.engine_line(), self.recording_line()];
+        if !shared.enabled {
+            let line =
+                "disabled: nothing below is started, and its secrets and files were not checked";
+            lines.insert(0, line.to_owned());
+        }
         if cfg!(feature = "history") {
             lines.push(self.history.summary());
         }

@@ -44,8 +44,8 @@
 //! | `[groups]` | The Raft groups that always have their own series | Passing each of [`SharedConfig::pinned_groups`] to `Groups::pin` |
 //! | `[push]`, `[targets.NAME]` | Push targets | `Config::pusher` (feature `push`) |
 //!
-//! Only a `Monitor` applies `keep_built_in` and `expected_latency` under `[rules]`. To apply
-//! `[rules.external_labels]`, pass [`SharedConfig::external_labels`] to the notifier's
+//! Only a `Monitor` applies the top-level key `enabled`, and `keep_built_in` and `expected_latency` under `[rules]`.
+//! To apply `[rules.external_labels]`, pass [`SharedConfig::external_labels`] to the notifier's
 //! `external_label` and the rule manager's `external_labels`. To attach queries, rules and health
 //! to the listener, add them to `config.listener.builder()`, and pass that to `bind_builder`.
 //!
@@ -225,6 +225,9 @@ settings! {
         /// A push target (feature `push`). OTLP targets take the keys that are omitted or have
         /// their defaults from the standard `OTEL_*` variables.
         pub targets: BTreeMap<String, TargetConfig>,
+        /// Whether `tachometer::start` starts anything. If not, there is no thread, listener or file, and
+        /// metrics are recorded but never exported (feature `start`).
+        pub enabled: bool = true,
     }
 }
 
@@ -244,6 +247,7 @@ impl Schema {
             expected_latency: self.rules.expected_latency,
             pinned_groups: self.groups.pinned,
             canaries: self.canary,
+            enabled: self.enabled,
         };
 
         let config = Config {

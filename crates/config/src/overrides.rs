@@ -154,8 +154,9 @@ fn apply_variable<'a>(
 
     let error = first_error.map(|error| redact_value(&path, &error.message)).unwrap_or_default();
     let (key, section) = path.split_last().expect("a key path is not empty");
-    let section = section.join(".");
-    Err(ConfigError::new(format!("the variable {name} (`{key}` in [{section}]): {error}")))
+    let place =
+        if section.is_empty() { String::new() } else { format!(" in [{}]", section.join(".")) };
+    Err(ConfigError::new(format!("the variable {name} (`{key}`{place}): {error}")))
 }
 
 /// Returns the TOML value of `assignment`, or `None` if the variable can only be meant as text.

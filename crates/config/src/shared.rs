@@ -49,6 +49,8 @@ pub struct SharedConfig {
     pub label_roles: BTreeMap<String, String>,
     /// `groups.pinned`: the Raft groups that a `Monitor` pins in every `Groups` of its registry.
     pub pinned_groups: Vec<String>,
+    /// The top-level key `enabled`: whether a `Monitor` starts anything. The default is `true`.
+    pub enabled: bool,
     /// `[canary.NAME]`, which a `Monitor` starts.
     pub(super) canaries: BTreeMap<String, CanaryConfig>,
 }
@@ -157,6 +159,9 @@ pub(super) fn discard_shared((config, shared): (Config, SharedConfig)) -> Config
         ("expected_latency", shared.expected_latency.is_some()),
     ] {
         keys.extend(is_set.then(|| format!("`rules.{key}`")));
+    }
+    if !shared.enabled {
+        keys.push("`enabled`".to_owned());
     }
     if !shared.pinned_groups.is_empty() {
         keys.push("`groups.pinned`".to_owned());

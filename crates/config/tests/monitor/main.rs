@@ -7,6 +7,7 @@
 mod alerts;
 mod built_in;
 mod canary;
+mod disabled;
 mod groups;
 mod identity;
 mod lifetime;

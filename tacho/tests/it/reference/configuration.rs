@@ -193,8 +193,17 @@ pub(super) fn sections() -> String {
     for file in files.chain([crates.join("alerting/src/thresholds.rs")]) {
         read_types(&fs::read_to_string(file).unwrap(), &mut types);
     }
-    let tables = types["Schema"].clone();
+    let members = types["Schema"].clone();
     let mut reference = Reference { types, values: example_values(), markdown: String::new() };
+    let (tables, keys): (Vec<_>, Vec<_>) =
+        members.into_iter().partition(|key| reference.is_table(key));
+    reference.markdown +=
+        "\n## Before the first section\n\n| Key | Value | Meaning |\n|---|---|---|\n";
+    reference.values.remove("");
+    for Member { name, description, .. } in keys {
+        let value = reference.values.remove(&format!(".{name}")).expect("the example has each key");
+        writeln!(reference.markdown, "| `{name}` | {value} | {description} |").unwrap();
+    }
     for table in &tables {
         reference.describe("", table);
     }
