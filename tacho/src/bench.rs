@@ -15,7 +15,7 @@ use serde::{Serialize, Serializer};
 use crate::cli::Cli;
 use crate::compare::{self, Build, Comparison, Cost};
 use crate::raft::cluster::Cluster;
-use crate::run;
+use crate::{run, terminal};
 pub use tacho_bench::{CountingAllocator, Machine, Row};
 use tacho_bench::{UPDATE_LIMIT_NS, Work, cut, median, paths, text};
 
@@ -100,6 +100,11 @@ fn compare_raft(rounds: u32) -> anyhow::Result<[Row; 2]> {
     let command = "tacho --compare --clients 256 --for 1s --log memory --listen off --workers 2";
     let mut args = Cli::try_parse_from(command.split(' '))?.raft;
     args.run.rounds = Some(rounds);
+    terminal::log_line(format_args!(
+        "raft_compare: measuring a Raft cluster's throughput with metrics, with its probe paused \
+         and with no probe, in {rounds} rounds. Each line below is one trial, and the \
+         table has the medians."
+    ));
     let runtime = run::runtime(args.run.workers)?;
     let Comparison { paused, no_probe, .. } =
         runtime.block_on(compare::compare::<Cluster>(&args))?;

@@ -27,6 +27,9 @@ const MIN_OPERATIONS_PER_WINDOW: f64 = 20.0;
 /// The longest time for which memory may grow freely.
 const MAX_WARM_UP: Duration = Duration::from_secs(60);
 
+/// The shortest run that is sure to have enough readings of memory after its warm-up.
+const MIN_DURATION_FOR_MEMORY: Duration = Duration::from_secs(20);
+
 /// The workload of a soak test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum WorkloadKind {
@@ -143,6 +146,17 @@ impl SoakArgs {
             bail!("--window must be at least {shortest}, or it may have no operation by chance");
         }
         Ok(())
+    }
+
+    /// Returns a warning if the run is too short to check one of its limits.
+    pub(super) fn warning(&self) -> Option<String> {
+        (self.max_memory_growth.is_some() && self.duration < MIN_DURATION_FOR_MEMORY).then(|| {
+            format!(
+                "warning: --for {} is too short for --max-memory-growth, and a limit that cannot \
+                 be checked fails the run; use at least {MIN_DURATION_FOR_MEMORY:?}",
+                humantime::format_duration(self.duration)
+            )
+        })
     }
 
     /// Returns the length of a window.

@@ -46,6 +46,9 @@ const ARTIFACT_TIMEOUT: Duration = Duration::from_secs(20);
 /// an error.
 pub fn run(args: &SoakArgs) -> anyhow::Result<Report> {
     args.check()?;
+    if let Some(warning) = args.warning() {
+        terminal::log_line(warning);
+    }
     allocator::return_large_blocks();
     match args.workload {
         WorkloadKind::Raft => run_workload::<ClusterWorkload<raft::cluster::Cluster>>(args),

@@ -127,6 +127,7 @@ fn a_run_that_is_too_short_for_its_memory_limit_fails() {
     let (output, report, err) = soak_record_workload("--max-memory-growth 20%", &file);
     assert_eq!((output.status.code(), &report["status"]), (Some(1), &"failed".into()), "{err}");
     assert!(err.contains("the soak failed: memory growth was not checked"), "{err}");
+    assert!(err.lines().next().is_some_and(|first| first.contains("is too short")), "{err}");
     assert_eq!(Run::read(&file).expect("an artifact").status, Status::Failed);
 }
 
