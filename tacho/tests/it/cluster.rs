@@ -324,3 +324,29 @@ async fn only_the_node_after_the_leader_is_a_slow_follower() {
         );
     }
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_latency_of_writes_includes_the_wait_for_a_new_leader() {
+    // The first client still knows the killed leader, and the second finds none.
+    for knows_leader in [true, false] {
+        let registry = tachometer::Registry::new();
+        let engine = test_support::manual_engine(&registry);
+        let config = ClusterConfig::new(LogKind::Memory);
+        let cluster = cluster_with(ClusterConfig { metrics: Some(registry), ..config }).await;
+        let mut client = cluster.client();
+        if knows_leader {
+            client.put(0, [0; 16]).await.expect("a write");
+        }
+        cluster.kill(crate::common::leader(&cluster).await).await.expect("the leader stops");
+        let retries = client.put(1, [1; 16]).await.expect("a write").retries;
+        cluster.shutdown().await.expect("the cluster stops");
+
+        // The client has slept for 5 ms before each retry.
+        let waited_ns = retries * 5_000_000;
+        let snapshot = engine.refresh();
+        for name in ["raft_write_duration_seconds", "tacho_write_duration_seconds"] {
+            let total_ns = snapshot.histogram_with(name, &[]).expect("a histogram").sum();
+            assert!(total_ns as f64 >= 0.9 * waited_ns as f64, "{name}: {total_ns} of {waited_ns}");
+        }
+    }
+}

@@ -150,11 +150,12 @@ impl Client {
     ) -> Result<Acknowledgement, TimedOut> {
         let weight = profile_as_hook(|| self.timing.next_weight(self.leader.as_deref()));
         let mut first_proposed_at = Stamp::NONE;
-        let mut deadline = None;
+        let mut first_failed_at = None;
         let mut retries = 0;
+        let mut waited = overdue;
         loop {
             if let Some(revision) =
-                self.attempt(key, value, weight.is_some(), overdue, &mut first_proposed_at).await
+                self.attempt(key, value, weight.is_some(), waited, &mut first_proposed_at).await
             {
                 let _section = enter_hook();
                 if first_proposed_at != Stamp::NONE
@@ -166,16 +167,21 @@ impl Client {
                 return Ok(Acknowledgement { revision, retries });
             }
             self.leader = None;
-            if *deadline.get_or_insert_with(|| Instant::now() + WRITE_TIMEOUT) <= Instant::now() {
+            let first_failed_at = *first_failed_at.get_or_insert_with(Instant::now);
+            if first_failed_at.elapsed() >= WRITE_TIMEOUT {
                 return Err(TimedOut { timeout: WRITE_TIMEOUT, retries });
             }
             retries += 1;
             tokio::time::sleep(RETRY_DELAY).await;
+            waited = overdue + first_failed_at.elapsed();
         }
     }
 
     /// Sends the write to the current leader, and returns its [`Acknowledgement::revision`].
     /// Returns `None` if there is no leader, or if the write is rejected or times out.
+    ///
+    /// Every attempt carries the time at which the write began, so that the leader's latencies include
+    /// an election. The first attempt that finds a leader sets that time to `waited` ago.
     ///
     /// All writes share one periodic timer, so that a write needs no timer operation or clock read.
     /// An attempt times out if the timer expires twice while the attempt is in flight.
@@ -184,19 +190,18 @@ impl Client {
         key: u64,
         value: Value,
         is_timed: bool,
-        overdue: Duration,
+        waited: Duration,
         first_proposed_at: &mut Stamp,
     ) -> Option<u64> {
         if self.leader.is_none() {
             self.leader = self.router.leader_endpoint();
         }
         let leader = self.leader.as_ref()?;
-        let mut proposed_at =
-            profile_as_hook(|| if is_timed { leader.probe.stamp() } else { Stamp::NONE });
         if *first_proposed_at == Stamp::NONE {
-            proposed_at = proposed_at.earlier_by(overdue);
-            *first_proposed_at = proposed_at;
+            let now = profile_as_hook(|| if is_timed { leader.probe.stamp() } else { Stamp::NONE });
+            *first_proposed_at = now.earlier_by(waited);
         }
+        let proposed_at = *first_proposed_at;
         self.attempts += 1;
         let mut response = leader.proposals.propose(Command { proposed_at, key, value });
         loop {

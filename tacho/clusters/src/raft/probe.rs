@@ -6,7 +6,8 @@
 //! Each command is timestamped when it is proposed, and its latencies are measured from that time:
 //! until its commit, and until its response. If `sample_every` is above one, only one command in
 //! `sample_every` is timed, and its latencies are recorded `sample_every` times. A command that a
-//! client with a fixed rate sends late has the time at which it was due.
+//! client with a fixed rate sends late has the time at which it was due, and one that it
+//! sends again keeps its first time.
 //!
 //! With sampled timing, clients timestamp fewer commands while the adapter samples; see [`super::arrivals`].
 
