@@ -30,6 +30,7 @@ pub(crate) fn service() -> Service {
             // Require the label `canary`. An application may have its own metric of this name, for
             // a canary release.
             ended: r#"canary_requests_total{canary!=""}"#,
+            stand_in: None,
             failed: r#"canary_requests_total{result="error"}"#,
             late: Late::Counters(r#"canary_requests_total{result="late"}"#),
             hanging: Hanging::Counters(r#"canary_requests_total{result="hanging"}"#),

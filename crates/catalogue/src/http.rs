@@ -34,6 +34,7 @@ fn service() -> Service {
         requests: RequestSeries {
             outcome: "result",
             ended: r#"http_route_outcomes_total{result=~"ok|error|late"}"#,
+            stand_in: None,
             failed: r#"http_route_outcomes_total{result="error"}"#,
             late: Late::Counters(r#"http_route_outcomes_total{result="late"}"#),
             hanging: Hanging::Gauges("http_route_requests_overdue".to_owned()),

@@ -49,6 +49,9 @@ pub struct RequestSeries {
     /// Selects the counters of the requests that have ended, without redirects and the mistakes of
     /// clients.
     pub(crate) ended: &'static str,
+    /// Counts the requests of the last 15 s instead of `ended`, for the operations of a node that
+    /// lacks those counters.
+    pub(crate) stand_in: Option<&'static str>,
     /// Selects the counters of the requests that have failed.
     pub(crate) failed: &'static str,
     pub(crate) late: Late,
@@ -147,6 +150,9 @@ impl RequestSeries {
 
     fn all_with(&self, given_up: Option<&str>, nodes: &str, window: &str) -> String {
         let mut requests = self.increase(self.ended, window);
+        if let Some(stand_in) = self.stand_in {
+            requests += &format!(" or ignoring ({}) {stand_in}", self.outcome);
+        }
         if let Hanging::Gauges(gauges) = &self.hanging {
             requests += &format!(" or ({gauges})");
         }

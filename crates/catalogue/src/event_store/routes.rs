@@ -65,6 +65,7 @@ pub(super) fn store() -> Service {
                 r#"allsource_http_route_outcomes_total{result=~"ok|error|late"} or "#,
                 r#"allsource_http_requests_total{status!~"4.."}"#,
             ),
+            stand_in: None,
             failed: concat!(
                 r#"allsource_http_route_outcomes_total{result="error"} or "#,
                 r#"allsource_http_requests_total{status=~"5..|error|panicked"}"#,
@@ -104,6 +105,7 @@ pub(super) fn control_plane() -> Service {
                 r#"allsource_control_plane_http_route_outcomes_total{result=~"ok|error|late"} or "#,
                 r#"allsource_control_plane_http_requests_total{status!~"4.."}"#,
             ),
+            stand_in: None,
             failed: concat!(
                 r#"allsource_control_plane_http_route_outcomes_total{result="error"} or "#,
                 r#"allsource_control_plane_http_requests_total{status=~"5..|error|panicked"}"#,

@@ -1,5 +1,6 @@
 //! A Raft group as a [service](crate::served) whose writes and reads are judged.
 
+use crate::labels::ALERT_LABELS;
 use crate::served::{Cancelled, Hanging, Late, RequestSeries, Service, description};
 use crate::thresholds::DEFAULT_LATENCY;
 
@@ -7,6 +8,7 @@ use crate::thresholds::DEFAULT_LATENCY;
 pub const LATE_REQUESTS: &str = "raft:requests_late:increase15s";
 
 const DURATIONS: &str = "raft_request_duration_seconds";
+const WRITE_DURATIONS: &str = "raft_write_duration_seconds";
 
 /// The shares of late requests that [`portable_late_requests`] tells apart in a native histogram.
 const SHARES: [f64; 6] = [0.99, 0.6, 0.3, 0.15, 0.06, 0.02];
@@ -17,6 +19,9 @@ pub(crate) fn service() -> Service {
         requests: RequestSeries {
             outcome: "result",
             ended: r#"raft_requests_total{result=~"ok|error|cancelled"}"#,
+            stand_in: Some(
+                r#"label_replace(increase(raft_proposals_total{result="ok"}[15s]), "operation", "write", "", "")"#,
+            ),
             failed: r#"raft_requests_total{result="error"}"#,
             late: Late::Expression(LATE_REQUESTS.to_owned()),
             // Overdue requests hang only if they are also older than the expected latency. The
@@ -40,11 +45,23 @@ pub(crate) fn service() -> Service {
 }
 
 /// Returns the expression of [`LATE_REQUESTS`], for native and for classic histograms.
+///
+/// The timed writes of a node that reports no requests stand in for them. They are left out if
+/// `RaftWritesSlow` has paged for that window, which it does only if they are slow without a pause.
 pub(super) fn late_requests() -> String {
-    let native = format!("increase({DURATIONS}[15s])");
+    format!(
+        r#"{} or label_replace(({}) unless ignoring (operation, result, {ALERT_LABELS}) {}, "operation", "write", "", "")"#,
+        late_values(DURATIONS),
+        late_values(WRITE_DURATIONS),
+        r#"(raft_requests_total{operation="write"} or last_over_time(ALERTS{alertname="RaftWritesSlow", alertstate="firing"}[15s]))"#,
+    )
+}
+
+fn late_values(histogram: &str) -> String {
+    let native = format!("increase({histogram}[15s])");
     format!(
         "(histogram_fraction({DEFAULT_LATENCY}, +Inf, {native}) > 0) * histogram_count({native}) or {}",
-        late_in_classic_buckets("15s")
+        late_in_classic_buckets(histogram, "15s")
     )
 }
 
@@ -62,7 +79,7 @@ pub fn portable_late_requests(window: &str) -> String {
     });
     format!(
         r#"{} or ({}) * sum without (result) (increase(raft_requests_total{{result=~"ok|cancelled"}}[{window}]))"#,
-        late_in_classic_buckets(window),
+        late_in_classic_buckets(DURATIONS, window),
         shares.join(" or "),
     )
 }
@@ -71,11 +88,12 @@ pub fn portable_late_requests(window: &str) -> String {
 /// no recording rule and run on any server.
 pub fn groups_and_canaries(window: &str) -> [RequestSeries; 2] {
     let mut groups = service().requests;
+    groups.stand_in = None;
     groups.late = Late::Expression(format!("({})", portable_late_requests(window)));
     [groups, crate::canary::service().requests]
 }
 
-fn late_in_classic_buckets(window: &str) -> String {
-    let bucket = |bound: &str| format!("increase({DURATIONS}_bucket{{le=\"{bound}\"}}[{window}])");
+fn late_in_classic_buckets(histogram: &str, window: &str) -> String {
+    let bucket = |bound: &str| format!("increase({histogram}_bucket{{le=\"{bound}\"}}[{window}])");
     format!("{} - ignoring (le) {} > 0", bucket("+Inf"), bucket(&DEFAULT_LATENCY.to_string()))
 }

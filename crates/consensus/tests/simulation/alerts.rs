@@ -39,6 +39,13 @@ pub fn explains(episode: Episode, name: &str) -> bool {
     // What a group reports if it cannot commit.
     const STUCK: &[&str] =
         &["RaftCommitsStalled", "RaftWritesFailing", "RaftReadsFailing", "RaftOftenUnavailable"];
+    // These nodes report no requests, so their writes stand in. Only these faults keep writes waiting.
+    if ["RaftClientsUnserved", "RaftClientsDegraded"].contains(&name) {
+        return matches!(
+            episode,
+            QuorumLost | LongOutage | SlowDisks | SlowApply | HungDisk | HungApply | SlowReads
+        );
+    }
     let alerts: &[&[&str]] = match episode {
         FollowerDown | LeaderDown | MemberNeverStarts => &[UNRESPONSIVE],
         FollowerFarBehind => &[UNRESPONSIVE, &["RaftFollowerLagEntries"]],

@@ -25,6 +25,37 @@ fn a_slow_disk_is_named_and_its_followers_are_not() {
 }
 
 #[test]
+fn stalls_that_repeat_page_without_requests_and_a_single_one_does_not() {
+    run_isolated(|| {
+        // The seconds of each stall, and the writes from one to the next.
+        for (stall, period) in [(5, 15), (3, 11), (8, 24), (8, 1_000)] {
+            Lab::run(|lab| {
+                let probe = Probe::register(&lab.registry).unwrap();
+                let (mut node, writes) = (lab.leader(&probe), probe.writes());
+                for second in 10..90 {
+                    // Clients keep writing during a stall, and one entry takes all that wait.
+                    let millis = if second % period == 10 { 1_000 * stall } else { 1 };
+                    let mut open = vec![writes.start()];
+                    node.append_began(second..second + 1, 1);
+                    for _ in 1..millis / 1_000 {
+                        lab.wait(1_000);
+                        open.push(writes.start());
+                    }
+                    lab.wait(millis.min(1_000));
+                    node.append_ended();
+                    [2, 3].into_iter().for_each(|peer| node.matched(peer, second));
+                    node.committed(second);
+                    open.into_iter().for_each(|write| write.succeeded(second));
+                    (0..10).for_each(|_| lab.beat(&mut node, &[2, 3]));
+                }
+                let pages = lab.fired.contains("RaftClientsUnserved");
+                assert_eq!(pages, period < 60, "{stall} s in {period} s: {:?}", lab.fired);
+            });
+        }
+    });
+}
+
+#[test]
 fn a_dead_follower_is_named_even_while_the_leaders_disk_is_always_busy() {
     run_isolated(|| {
         Lab::run(|lab| {
