@@ -166,6 +166,9 @@ impl Row {
             if self.state.is_gone {
                 return false;
             }
+            // The count of open requests may miss those that arrived during this snapshot. The next
+            // scan must look again, because a request that hangs brings no further news.
+            self.state.is_settled &= !has_clients;
             hears_quorum = self.read_links(scan);
         }
 

@@ -378,3 +378,32 @@ fn a_write_neither_locks_nor_allocates_after_a_handover() {
         }
     });
 }
+
+/// The snapshot has already looked for open requests when this one arrives, and no other follows.
+#[test]
+fn a_late_request_that_hangs_is_found_in_a_quiet_group() {
+    run_isolated(|| {
+        let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1_000)));
+        let engine = manual_engine_with_clock(&registry, &clock);
+        clock.clone().drive_timers(|| {
+            // Collectors run in the order of their registration.
+            let scope = |number: u32| registry.scope([("other", number.to_string())]).unwrap();
+            let _others = Vec::from_iter((0..50).map(|number| Leader::start(&scope(number))));
+            let (send, clients) = std::sync::mpsc::channel::<Requests>();
+            let clients = std::sync::Mutex::new(clients);
+            registry.before_snapshots(move || {
+                for requests in clients.lock().unwrap().try_iter() {
+                    std::mem::forget(requests.start_write());
+                }
+            });
+            let groups = Groups::register(&registry).unwrap();
+            let leaders = vec![Leader::start(&groups.group("0"))];
+            let mut host = Host { registry: registry.clone(), engine, clock, groups, leaders };
+            host.run(5, |_, leader| leader.beat(&[2, 3]));
+            assert_eq!(host.count(["hanging"]), [0]);
+            send.send(host.leaders[0].requests.clone()).unwrap();
+            host.run(10, |_, leader| leader.beat(&[2, 3]));
+            assert_eq!(host.count(["hanging"]), [1]);
+        });
+    });
+}
