@@ -44,9 +44,9 @@ impl<S: Clone + Send + Sync> Open<S> {
     /// snapshot. A request's age counts from the first of these calls that it sees.
     pub fn overdue(&self, limit: Duration) -> Overdue {
         let (mut overdue, mut has_any) = (Overdue::default(), false);
-        self.cohorts.review(TimerInstant::now, |closed_at, count| {
+        self.cohorts.review(TimerInstant::now, |closed_at, now, count| {
             has_any = true;
-            let age = closed_at.elapsed();
+            let age = now.duration_since(*closed_at);
             if age > limit {
                 overdue.count += count;
                 overdue.oldest = overdue.oldest.max(age);

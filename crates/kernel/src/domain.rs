@@ -6,7 +6,7 @@
 use crate::epoch::EpochCell;
 use crate::histogram::Shape;
 use crate::limits::{MANY_HISTOGRAMS, MAX_HISTOGRAMS};
-use crate::ref_table::RefTables;
+use crate::ref_tables::RefTables;
 use crate::shard::{Shard, Shards};
 use crate::shared::{ShardlessWriters, Shared, Statistic};
 use crate::sizes;
@@ -38,6 +38,8 @@ pub(crate) struct Domain {
     pub(crate) epoch: CachePadded<EpochCell>,
     pub(crate) shards: Shards,
     pub(crate) ref_tables: RefTables,
+    /// See [`last_freed_batch`](crate::retired::last_freed_batch).
+    pub(crate) freed_batch: AtomicU64,
     pub(crate) shardless: CachePadded<ShardlessWriters>,
     shared: AtomicPtr<Shared>,
     /// The number of counter and gauge slots to commit in each shard and in the shared storage.
@@ -57,7 +59,8 @@ macro_rules! empty_domain {
         Domain {
             epoch: CachePadded::new(EpochCell(AtomicU64::new(0))),
             shards: Shards(AtomicPtr::new(null_mut())),
-            ref_tables: RefTables(AtomicPtr::new(null_mut())),
+            ref_tables: RefTables::new(),
+            freed_batch: AtomicU64::new(0),
             shardless: CachePadded::new(ShardlessWriters([AtomicU64::new(0), AtomicU64::new(0)])),
             shared: AtomicPtr::new(null_mut()),
             scalars: AtomicUsize::new(0),

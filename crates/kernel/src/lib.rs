@@ -2,8 +2,9 @@
 //! recorded. It is used by `tachometer-engine`; applications use the crate `tachometer`.
 //!
 //! Each of these modules depends only on those before it in the list: `platform`, [`sync`],
-//! [`histogram`], `storage`, `buffer`, `staging`, `ref_table`, `shard`, `shared`, [`sizes`],
-//! `domain`, [`bell`], [`record`], [`slots`], [`refs`], [`cohorts`], [`table`], [`cut`], [`locks`].
+//! [`histogram`], `storage`, `buffer`, `staging`, `ref_table`, `ref_tables`, `shard`, `shared`,
+//! [`sizes`], `domain`, [`bell`], [`record`], [`slots`], [`census`], [`refs`], [`cohorts`],
+//! [`table`], [`cut`], [`locks`].
 //! Under `--cfg tachometer_loom` the atomics are loom's, and `loom-tests` explores this code.
 //!
 //! # Terms
@@ -105,6 +106,7 @@ compile_error!("tachometer needs a target with 64-bit atomics");
 pub mod bell;
 pub mod binding;
 mod buffer;
+pub mod census;
 pub mod cohorts;
 pub mod cut;
 mod domain;
@@ -124,6 +126,7 @@ pub mod probe;
 pub mod publish;
 pub mod record;
 mod ref_table;
+mod ref_tables;
 pub mod refs;
 mod retired;
 pub mod ring;

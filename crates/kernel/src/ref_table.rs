@@ -1,7 +1,7 @@
 //! One thread's reference counts. The module [`refs`](crate::refs) is their interface.
 //!
-//! A *key* identifies what is referred to. It hashes to a set of [`WAYS`] entries, each of three
-//! words:
+//! A *key* identifies what is referred to, and is not zero. It hashes to a set of [`WAYS`] entries,
+//! each of three words:
 //!
 //! - `key`: what the entry counts. Only the table's thread writes it.
 //! - `taken`: the references that the table's thread has taken, less those that it has dropped
@@ -9,8 +9,8 @@
 //! - `dropped`: the references that other threads have dropped. It only grows. It is in another
 //!   cache line, which the table's thread reads only when it needs an entry for another key.
 //!
-//! An entry is *idle* if the two counts are equal, and only an idle entry gets another key. A table
-//! belongs to a [shard](crate::shard), and passes to the next thread with it.
+//! An entry is *idle* if the two counts are equal, and otherwise *busy*. Only an idle entry gets
+//! another key. A table belongs to a [shard](crate::shard), and passes to the next thread with it.
 //!
 //! # Correctness
 //!
@@ -29,12 +29,11 @@
 use crate::limits::MAX_THREAD_REFS;
 use crate::storage::ArenaPtr;
 use crate::sync::weaken::{Site, is_weakened, order};
-use crate::sync::{AtomicPtr, AtomicU64, Ordering};
-use std::sync::atomic::AtomicBool;
+use crate::sync::{AtomicU32, AtomicU64, Ordering};
 
 /// The entries that one key can use. Their keys and the counts `taken` fill one cache line.
 const WAYS: usize = if cfg!(tachometer_loom) { 1 } else { 4 };
-const SETS: u64 = (MAX_THREAD_REFS / WAYS) as u64;
+const SETS: usize = MAX_THREAD_REFS / WAYS;
 /// The distance between two entries.
 const ENTRY_BYTES: usize = 16;
 /// The distance from an entry's key to its count `dropped`.
@@ -42,7 +41,22 @@ const DROPPED: usize = ENTRY_BYTES * MAX_THREAD_REFS;
 /// The size of a table's words.
 pub(crate) const TABLE_BYTES: usize = 2 * DROPPED;
 
-/// The position of an entry's key, in a listed table.
+#[cfg(test)]
+thread_local! {
+    /// The number of entries whose counts this thread has asked for.
+    pub(crate) static ENTRIES_READ: std::cell::Cell<usize> = const { std::cell::Cell::new(0) };
+}
+
+/// Maps `key` to a number below `len`, which must fit in 32 bits, or to zero if that is zero.
+#[inline(always)]
+pub(crate) fn hash(key: u64, len: usize) -> usize {
+    // Fibonacci hashing: the multiplier is 2⁶⁴ divided by the golden ratio, and the high bits of
+    // the product are the best mixed.
+    let mixed = key.wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 32;
+    ((mixed * len as u64) >> 32) as usize
+}
+
+/// The position of an entry's key, in a table whose words are committed.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Entry(ArenaPtr);
 
@@ -78,7 +92,10 @@ impl Entry {
     }
 
     /// Returns the number of references to `key` in this entry.
-    fn count(self, key: u64) -> u64 {
+    #[inline]
+    pub(crate) fn count(self, key: u64) -> u64 {
+        #[cfg(test)]
+        ENTRIES_READ.set(ENTRIES_READ.get() + 1);
         // Acquire, in all four loads: see the module's documentation.
         let has_key = || self.key().load(Ordering::Acquire) == key;
         if !has_key() {
@@ -95,27 +112,39 @@ impl Entry {
 /// The reference counts of one thread.
 #[derive(Debug)]
 pub(crate) struct RefTable {
-    /// Accessed only once the table is in [`RefTables`], which is after they are committed.
+    /// Accessed only once the table has been opened, which is after they are committed.
     words: ArenaPtr,
-    /// Whether the table is in [`RefTables`]. Relaxed: only the table's thread uses it.
-    is_listed: AtomicBool,
-    /// The table that was listed before this one. Relaxed: listing this one publishes it.
-    next: AtomicPtr<RefTable>,
+    /// One while a thread may take references in the table, and otherwise zero. Only the owner of
+    /// the shard writes it. See [`ref_tables`](crate::ref_tables).
+    is_open: AtomicU32,
 }
 
 impl RefTable {
     pub(crate) fn new(words: ArenaPtr) -> RefTable {
-        RefTable {
-            words,
-            is_listed: AtomicBool::new(false),
-            next: AtomicPtr::new(std::ptr::null_mut()),
-        }
+        RefTable { words, is_open: AtomicU32::new(0) }
     }
 
-    /// Whether the table can be used. The other methods require that.
+    /// Whether the table's thread can take and drop references in it. Only that thread may ask.
     #[inline(always)]
-    pub(crate) fn is_listed(&self) -> bool {
-        self.is_listed.load(Ordering::Relaxed)
+    pub(crate) fn is_open(&self) -> bool {
+        // Relaxed: only this thread writes the word.
+        self.is_open.load(Ordering::Relaxed) != 0
+    }
+
+    /// Whether no thread uses the table. Any thread may ask.
+    pub(crate) fn is_closed(&self) -> bool {
+        // Acquire: pairs with `close`.
+        self.is_open.load(Ordering::Acquire) == 0
+    }
+
+    pub(crate) fn open(&self) {
+        // Relaxed: `RefTables::add` publishes it.
+        self.is_open.store(1, Ordering::Relaxed);
+    }
+
+    pub(crate) fn close(&self) {
+        // Release: passes the thread's references on to `is_closed`.
+        self.is_open.store(0, order(Site::RefClose, Ordering::Release));
     }
 
     /// Makes the words resident.
@@ -126,10 +155,7 @@ impl RefTable {
     /// Returns the entries that `key` can use.
     #[inline(always)]
     fn entries_of(&self, key: u64) -> [Entry; WAYS] {
-        // Fibonacci hashing: the multiplier is 2⁶⁴ divided by the golden ratio, and the high bits
-        // of the product are the best mixed.
-        let hash = key.wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 32;
-        let set = self.words.byte_add(((hash * SETS) >> 32) as usize * WAYS * ENTRY_BYTES);
+        let set = self.words.byte_add(hash(key, SETS) * WAYS * ENTRY_BYTES);
         std::array::from_fn(|way| Entry(set.byte_add(way * ENTRY_BYTES)))
     }
 
@@ -177,38 +203,20 @@ impl RefTable {
         }
         is_here
     }
-}
 
-/// The tables that threads have used, newest first. Most shards never need theirs, so this list is
-/// quicker to search than that of the shards.
-#[derive(Debug)]
-pub(crate) struct RefTables(pub(crate) AtomicPtr<RefTable>);
-
-impl RefTables {
-    /// Lists the calling thread's table, whose words must be committed.
-    pub(crate) fn add(&self, table: &'static RefTable) {
-        // In a forked child, a thread of the parent may have been just before the last step.
-        if !self.iter().any(|listed| std::ptr::eq(listed, table)) {
-            let link = |newest| {
-                table.next.store(newest, Ordering::Relaxed);
-                Some(std::ptr::from_ref(table).cast_mut())
-            };
-            // Release: pairs with `iter`. Later additions continue the release sequence.
-            let _ = self.0.fetch_update(Ordering::Release, Ordering::Relaxed, link);
-        }
-        table.is_listed.store(true, Ordering::Relaxed);
-    }
-
-    fn iter(&self) -> impl Iterator<Item = &'static RefTable> + use<> {
-        // SAFETY: each pointer is null, or comes from a `&'static RefTable` that `add` has
-        // published with release ordering.
-        let follow = |link: &AtomicPtr<RefTable>, order| unsafe { link.load(order).as_ref() };
-        let newest = follow(&self.0, Ordering::Acquire);
-        std::iter::successors(newest, move |table| follow(&table.next, Ordering::Relaxed))
-    }
-
-    /// Returns the number of references to `key`, in time proportional to the number of tables.
+    /// Returns the number of references to `key`, on any thread.
+    #[inline]
     pub(crate) fn count(&self, key: u64) -> u64 {
-        self.iter().flat_map(|table| table.entries_of(key)).map(|entry| entry.count(key)).sum()
+        self.entries_of(key).into_iter().map(|entry| entry.count(key)).sum()
+    }
+
+    /// Returns each entry that has references, with its key, on any thread.
+    pub(crate) fn busy_entries(&self) -> impl Iterator<Item = (u64, Entry)> {
+        (0..MAX_THREAD_REFS).filter_map(|position| {
+            let entry = Entry(self.words.byte_add(position * ENTRY_BYTES));
+            // Acquire: as in `Entry::count`, for the references to the entry's earlier keys.
+            let key = entry.key().load(Ordering::Acquire);
+            (key != 0 && entry.count(key) > 0).then_some((key, entry))
+        })
     }
 }

@@ -2,7 +2,8 @@
 //!
 //! A clone of an `Arc` writes a cache line that all threads share. A reference of this module
 //! writes its thread's [table](crate::ref_table) instead, and adding the tables up is left to the
-//! rare question of whether something is still in use.
+//! rare question of whether something is still in use. A [census](crate::census) answers many such
+//! questions at once.
 //!
 //! - A [`SlotRef`] keeps a series' slot from being reused. A [cut](crate::cut) leaves a retired
 //!   slot alone for as long as it has such a reference.
@@ -21,6 +22,7 @@
 //! A signal handler that interrupts a change of its thread's table does not use that table. A
 //! forked child inherits the tables, and never frees what the parent's other threads referred to.
 
+use crate::census::Census;
 use crate::domain::domain;
 use crate::record::{list_ref_table, with_ref_table};
 use crate::ref_table::Entry;
@@ -31,6 +33,7 @@ use crate::sync::weaken::{Site, is_weakened};
 use crate::sync::{Ordering, fence};
 use std::any::Any;
 use std::fmt;
+use std::mem::ManuallyDrop;
 use std::ops::Deref;
 use std::ptr::NonNull;
 use std::sync::Arc;
@@ -139,10 +142,11 @@ impl SlotRef {
         domain().ref_tables.count(slot.key()) > 0
     }
 
-    /// Whether any slot of a retired range has a reference.
-    pub(crate) fn exists_in(range: SlotRange) -> bool {
+    /// Whether any slot of a retired range has a reference. `census` must have begun after the
+    /// range was retired.
+    pub(crate) fn exists_in(range: SlotRange, census: &mut Census) -> bool {
         (range.slot..range.slot + range.len)
-            .any(|slot| SlotRef::exists(Slot::of(range.class, slot)))
+            .any(|slot| census.count(Slot::of(range.class, slot).key()) > 0)
             && !is_weakened(Site::RefKeepsSlot)
     }
 }
@@ -195,8 +199,25 @@ impl<T: Send + Sync> Owner<T> {
 
     /// Returns the number of references. One that is taken or dropped meanwhile may be missing.
     pub fn ref_count(&self) -> usize {
-        let shared = Arc::strong_count(&self.0) - 1;
-        shared + domain().ref_tables.count(self.key()) as usize
+        self.shared_count() + domain().ref_tables.count(self.key()) as usize
+    }
+
+    /// Like [`Owner::ref_count`], but may miss the references that are newer than `census`.
+    pub(crate) fn ref_count_in(&self, census: &mut Census) -> usize {
+        self.shared_count() + census.count(self.key()) as usize
+    }
+
+    fn shared_count(&self) -> usize {
+        Arc::strong_count(&self.0) - 1
+    }
+
+    /// Drops the owner without counting again.
+    ///
+    /// # Safety
+    /// A count that covered all references ever taken must have been zero.
+    pub(crate) unsafe fn drop_unreferenced(self) {
+        // SAFETY: the owner's only field is read once, and the owner is not dropped.
+        drop(unsafe { std::ptr::read(&ManuallyDrop::new(self).0) });
     }
 }
 
@@ -286,7 +307,8 @@ pub fn drop_orphans() {
     if remaining.is_empty() {
         return;
     }
-    let is_unused = |orphan: &mut Orphan| domain().ref_tables.count(orphan.key) == 0;
+    let mut census = Census::begin();
+    let is_unused = |orphan: &mut Orphan| census.count(orphan.key) == 0;
     let unused = Vec::from_iter(remaining.extract_if(.., is_unused));
     // Put the others back first. A destructor that panics would otherwise free them.
     orphans().lock().append(&mut remaining);

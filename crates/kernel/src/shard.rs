@@ -89,6 +89,7 @@ impl Shard {
         self.prefaulted_journal_bytes.store(0, Ordering::Relaxed);
         self.is_prepared.store(false, Ordering::Relaxed);
         self.set_bucket_allowance(0);
+        self.ref_table.close();
         self.owner.store(NO_OWNER, order(Site::HandOver, Ordering::Release));
     }
 

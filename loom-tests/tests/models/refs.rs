@@ -9,10 +9,10 @@ use loom_tests::Start::{self, Cold, Shardless, Warm};
 use loom_tests::{Kind, Process, SCALARS, Series, Thread, assert_reachable, finish};
 use std::sync::Arc;
 use tachometer_kernel::cohorts::Cohorts;
-use tachometer_kernel::record::FastAccess;
+use tachometer_kernel::record::{FastAccess, end_thread};
 use tachometer_kernel::refs::{Owner, Slot, SlotRef, drop_after_lookups, drop_orphans};
-use tachometer_kernel::retire;
 use tachometer_kernel::table::{Hashed, Table};
+use tachometer_kernel::{census, retire};
 
 /// Whether a [`Value`] has been dropped. Loom reports any race on it.
 #[derive(Default)]
@@ -218,32 +218,97 @@ fn reference_through_a_lookup() {
     process.assert_totals(&[(new, 0)]);
 }
 
-/// A request joins a cohort and hangs, while another ends and reviews close and free cohorts.
-fn hanging_request(start: Start) {
+/// A thread takes over the table of one that has ended, leaves a reference in it and ends too,
+/// while a cut removes unused tables from the list.
+fn table_is_taken_over() {
+    let (mut process, []) = Process::new(SCALARS, []);
+    let owner = leaked(());
+    let [mut first, second] = [Cold, Cold].map(|start| Thread::new(&mut process, start));
+    first.run(|| {
+        drop(owner.take_ref());
+        end_thread();
+    });
+    let second = second.spawn(move || {
+        std::mem::forget(owner.take_ref());
+        end_thread();
+    });
+    race(move || process.cut());
+    second.join().unwrap();
+    assert_eq!(owner.ref_count(), 1, "miscounted");
+}
+
+/// The last reference of a thread that has ended is dropped, a cut removes that thread's table, and
+/// the owner is dropped, each on a thread of its own.
+fn table_is_removed() {
+    let (mut process, []) = Process::new(SCALARS, []);
+    let is_freed = Arc::new(IsFreed::default());
+    let owner = std::mem::ManuallyDrop::new(Owner::new(Value(is_freed.clone())));
+    let [mut taker, dropper] = [Cold, Shardless].map(|start| Thread::new(&mut process, start));
+    let reference = taker.run(|| owner.take_ref());
+    taker.run(end_thread);
+    let seen = is_freed.clone();
+    let dropper = spawn_with(dropper, reference, move |reference| {
+        let reference = std::mem::ManuallyDrop::new(reference);
+        assert!(!seen.get(), "freed too early");
+        drop(std::mem::ManuallyDrop::into_inner(reference));
+    });
+    let cutter = loom::thread::spawn(move || _ = process.cut());
+    race(|| drop(std::mem::ManuallyDrop::into_inner(owner)));
+    [dropper, cutter].into_iter().for_each(finish);
+    drop_orphans();
+    assert!(is_freed.get(), "never freed");
+}
+
+/// Reviews `cohorts`, and returns the number of open requests.
+fn count(cohorts: &Cohorts<(), ()>) -> usize {
+    let mut open = 0;
+    cohorts.review(|| (), |(), (), count| open += count);
+    open
+}
+
+/// A request joins a cohort and hangs, while another ends and reviews close and free cohorts. If
+/// `shares_census`, the review after the cut uses a census from before it.
+fn hanging_request(start: Start, shares_census: bool) {
     let (mut process, [_]) = Process::new(SCALARS, [Kind::Counter]);
     let cohorts: &Cohorts<(), ()> = Box::leak(Box::new(Cohorts::new(())));
-    let count = || {
-        let mut open = 0;
-        cohorts.review(|| (), |(), count| open += count);
-        open
-    };
     let quick = cohorts.join();
     let client = Thread::new(&mut process, start).spawn(|| std::mem::forget(cohorts.join()));
     let seen = race(move || {
-        count();
+        count(cohorts);
         drop(quick);
-        count();
+        let _census = shares_census.then(census::share);
+        count(cohorts);
         process.cut();
-        count()
+        count(cohorts)
     });
     finish(client);
-    assert_reachable("the request joins after the cut", seen == 0);
-    assert_eq!(count(), 1, "a hang is hidden");
+    assert_reachable("the request is seen only after the cut", seen == 0);
+    assert_eq!(count(cohorts), 1, "a hang is hidden");
+}
+
+/// Like [`hanging_request`], but the review after the closing is on another thread than the cut.
+fn review_races_with_cut() {
+    let (mut process, [_]) = Process::new(SCALARS, [Kind::Counter]);
+    let cohorts: &Cohorts<(), ()> = Box::leak(Box::new(Cohorts::new(())));
+    let quick = cohorts.join();
+    let client = Thread::new(&mut process, Warm).spawn(|| std::mem::forget(cohorts.join()));
+    let cutter = race(move || {
+        count(cohorts);
+        drop(quick);
+        loom::thread::spawn(move || _ = process.cut())
+    });
+    race(|| count(cohorts));
+    [client, cutter].into_iter().for_each(finish);
+    assert_eq!(count(cohorts), 1, "a hang is hidden");
 }
 
 models! {
-    a_request_that_hangs_is_counted: 2, hanging_request(Warm);
-    a_shardless_request_that_hangs_is_counted: 2, hanging_request(Shardless);
+    a_request_that_hangs_is_counted: 2, hanging_request(Warm, false);
+    a_request_that_a_census_has_missed_is_counted: 2, hanging_request(Warm, true);
+    a_request_is_counted_while_another_thread_cuts: 1, review_races_with_cut();
+    a_table_that_is_taken_over_stays_listed: 2, table_is_taken_over();
+    a_value_is_freed_after_its_table_is_removed: 2, table_is_removed();
+    a_shardless_request_that_hangs_is_counted: 2, hanging_request(Shardless, false);
     a_value_outlives_its_owner: 3, owner_goes_first(End::Here);
     a_value_outlives_its_owner_on_another_thread: 3, owner_goes_first(End::Elsewhere);
     a_value_is_freed_after_its_entry_is_reassigned: 3, owner_goes_first(End::Reassigned);
@@ -256,7 +321,13 @@ models! {
 }
 
 mutation_tests! {
-    fails_if_a_cohort_ends_before_a_cut: CohortToken, "is hidden", 2, hanging_request(Warm);
+    fails_if_a_cohort_ends_before_a_cut: CohortBatch, "is hidden", 2, hanging_request(Warm, false);
+    fails_if_an_old_census_ends_a_cohort: CensusBatch, "is hidden", 2, hanging_request(Warm, true);
+    fails_if_a_freed_batch_is_relaxed: BatchFreed, "is hidden", 1, review_races_with_cut();
+    fails_if_a_listing_is_relaxed: RefListing, "miscounted", 2, table_is_taken_over();
+    fails_if_closing_a_table_is_relaxed: RefClose, "miscounted", 2, table_is_taken_over();
+    fails_if_a_table_is_removed_although_listed_again: RefChecking, "miscounted", 2, table_is_taken_over();
+    fails_if_a_removal_is_relaxed: RefRemoval, RACE, 2, table_is_removed();
     fails_if_an_orphan_is_freed: RefKeepsValue, RACE, 3, owner_goes_first(End::Here);
     fails_if_a_drop_is_relaxed: RefDropHere, RACE, 3, owner_goes_first(End::Here);
     fails_if_a_drop_elsewhere_is_relaxed: RefDropElsewhere, RACE, 3, owner_goes_first(End::Elsewhere);

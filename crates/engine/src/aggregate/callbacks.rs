@@ -18,8 +18,8 @@ use std::cell::Cell;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
-use tachometer_kernel::prefetch;
 use tachometer_kernel::time::Instant;
+use tachometer_kernel::{census, prefetch};
 use tachometer_support::sort;
 use tachometer_support::worker::{Mailbox, Worker};
 
@@ -187,6 +187,8 @@ impl Callbacks {
         let mut results = Results::default();
         let mut max_waits = WAITS_PER_TIMEOUT;
         let blocked_before = self.blocked.len();
+        // The callbacks that count open requests share one pass over the threads' references.
+        let _census = census::share();
         while let Some(next) = callbacks.get(results.values.len()) {
             if self.should_skip(next) {
                 results.values.push(f64::NAN);
@@ -345,11 +347,13 @@ fn helper_loop(mailbox: &Mailbox<Calls>) {
     let mut state = mailbox.lock();
     // While it is set, this guard charges the thread's CPU time to taking snapshots.
     let mut cpu_guard = None;
+    // As in `Callbacks::run`. It ends with the batch.
+    let mut census = None;
     while !mailbox.is_stopping() {
         let finished = state.results.values.len();
         let Some(batch) = state.batch.as_ref().filter(|batch| finished < batch.len) else {
             // No call is left. Wake the thread that waits for the results, and sleep.
-            cpu_guard = None;
+            (cpu_guard, census) = (None, None);
             mailbox.wake();
             state = mailbox.wait(state, None);
             continue;
@@ -361,6 +365,7 @@ fn helper_loop(mailbox: &Mailbox<Calls>) {
         state.is_calling = true;
         drop(state);
         cpu_guard.get_or_insert_with(|| CpuGuard::begin(Work::Snapshots));
+        census.get_or_insert_with(census::share);
         let value = callback.call();
         drop(callback);
         state = mailbox.lock();

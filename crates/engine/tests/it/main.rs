@@ -6,6 +6,7 @@ mod barrier;
 mod blocked_floats;
 mod callbacks;
 mod clock;
+mod cohorts;
 mod conveniences;
 mod cursor;
 mod declare;

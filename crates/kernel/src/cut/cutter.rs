@@ -12,6 +12,7 @@ use super::residency::Residency;
 use super::scalars::Scalars;
 use super::wait::{StampedBuffer, StuckThreads, Waiter};
 use crate::buffer::{ReadMode, journal};
+use crate::census::Census;
 use crate::domain::domain;
 use crate::epoch::parity;
 use crate::limits::MAX_STRAGGLERS;
@@ -158,18 +159,21 @@ impl Cutter {
 
     /// Whether any retired slots are waiting for a cut to free them.
     pub(crate) fn has_retired(&self) -> bool {
+        let mut census = Census::begin();
         !(self.retired.slots.is_empty() && RETIRED.lock().slots.is_empty())
-            || self.referenced.iter().any(|range| !SlotRef::exists_in(range.keeper))
+            || self.referenced.iter().any(|range| !SlotRef::exists_in(range.keeper, &mut census))
     }
 
     /// Decides what this cut may free. That must precede the flip, so that the cut includes the
     /// last update that was made through a reference.
     fn collect_retired(&mut self) {
-        let Retired { mut slots, memory } = std::mem::take(&mut *RETIRED.lock());
+        let Retired { collected, mut slots, memory } = RETIRED.lock().collect();
+        self.retired.collected = collected;
         self.retired.memory.extend(memory);
         slots.append(&mut self.referenced);
+        let mut census = Census::begin();
         for range in slots {
-            if SlotRef::exists_in(range.keeper) {
+            if SlotRef::exists_in(range.keeper, &mut census) {
                 self.referenced.push(range);
             } else {
                 self.retired.slots.push(range);
@@ -180,6 +184,7 @@ impl Cutter {
     /// Brings the totals up to date with every update that has ended. `timeout` is how long to wait
     /// for a stuck thread.
     pub fn cut(&mut self, timeout: Duration) -> Cut {
+        domain().ref_tables.remove_unused();
         self.collect_retired();
         if !(is_weakened(Site::RollBack) && self.cuts() > 0) {
             self.scalars.begin_cut();
@@ -409,7 +414,7 @@ impl Cutter {
             *id = thread;
         }
         if cut.is_settled {
-            self.retired.memory.clear();
+            self.retired.free_memory();
         }
     }
 

@@ -300,12 +300,12 @@ pub fn sampling_word(slot: u32) -> Option<&'static AtomicU64> {
 }
 
 /// Calls `change` with the thread's table of references. Returns `None` instead if the thread has
-/// no listed table, or if the caller is a signal handler that has interrupted another change.
+/// no open table, or if the caller is a signal handler that has interrupted another change.
 #[inline(always)]
 pub(crate) fn with_ref_table<T>(change: impl FnOnce(&'static RefTable) -> Option<T>) -> Option<T> {
     LOCAL.with(|local| {
         local.without_reentry(|| match local.ownership.get() {
-            Ownership::Owns(shard) if shard.ref_table.is_listed() => change(&shard.ref_table),
+            Ownership::Owns(shard) if shard.ref_table.is_open() => change(&shard.ref_table),
             _ => None,
         })
     })

@@ -135,8 +135,20 @@ pub enum Site {
     RefAfterLookup,
     /// Keeping a value that has a reference when its owner is dropped.
     RefKeepsValue,
+    /// The release by which a thread lists its table of references.
+    RefListing,
+    /// The release by which a thread closes its table of references.
+    RefClose,
+    /// Keeping a table that a thread has listed again while a cut checked it.
+    RefChecking,
+    /// The release by which a cut removes a table from the list.
+    RefRemoval,
+    /// The release by which a cut reports that it has freed a batch of retired memory.
+    BatchFreed,
+    /// Ending a cohort only by a census that began after its batch was freed.
+    CensusBatch,
     /// Keeping a closed cohort until a cut has waited for the requests that are joining it.
-    CohortToken,
+    CohortBatch,
     /// The swap that publishes the record of a slow operation.
     SlowestPublish,
     /// Advancing the interval number in the table of slowest operations, which keeps one interval's

@@ -3,6 +3,7 @@
 //! the terms.
 
 mod buffer;
+mod cohorts;
 mod gauges;
 mod groups;
 #[cfg(all(target_os = "linux", not(tachometer_portable)))]

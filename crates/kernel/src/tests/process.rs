@@ -9,7 +9,7 @@ use crate::{Statistic, Usage, statistic};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 /// Runs `test` in a forked child. All other threads must be waiting.
-fn in_child(test: impl FnOnce()) {
+pub(super) fn in_child(test: impl FnOnce()) {
     // SAFETY: the child runs the test and exits, and the parent waits for it.
     unsafe {
         let (child, mut status) = (libc::fork(), -1);

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::limits::MAX_THREAD_REFS;
-use crate::refs::{Owner, Ref, SlotRef, drop_orphans, has_overflowed};
+use crate::refs::{Owner, Ref, Slot, SlotRef, drop_orphans, has_overflowed};
 use crate::retire;
 use crate::slots::SlotRange;
 use std::sync::Arc;
@@ -79,7 +79,7 @@ fn a_retired_slot_is_reused_only_after_its_last_reference() {
     in_new_process(|| {
         let class = Class::Histogram(2);
         let first = allocate(class, 3);
-        let reference = SlotRef::new(crate::refs::Slot::Histogram(first + 2)).unwrap();
+        let reference = SlotRef::new(Slot::Histogram(first + 2)).unwrap();
         retire(SlotRange { class, slot: first as usize, len: 3 });
         assert!(cut().is_complete() && !locks::reclaim(FOREVER));
         assert_ne!(allocate(class, 3), first);
