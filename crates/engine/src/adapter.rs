@@ -40,6 +40,7 @@ pub use crate::summary::family::Summaries;
 pub use crate::summary::has_expired;
 pub use crate::time::timer_clock::{TimerInstant, wall_time};
 pub use tachometer_kernel::cohorts::Cohorts;
+pub use tachometer_kernel::locks::forks;
 pub use tachometer_kernel::record::GaugeChange;
 pub use tachometer_kernel::ring::Ring;
 pub use tachometer_kernel::running::RunningClock;

@@ -3,11 +3,11 @@
 use super::series::{Durations, JudgedSeries, Outcome, Series};
 use crate::overdue::Open;
 use std::hash::BuildHasher as _;
-use std::sync::atomic::{AtomicBool, AtomicI64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tachometer_engine::adapter::refs::Ref;
-use tachometer_engine::adapter::{Kept, add_weak_collector};
+use tachometer_engine::adapter::{Kept, add_weak_collector, forks};
 use tachometer_engine::{Counter, Histogram, UpDownCounter};
 
 /// The `route` label of a request that has no route template, such as `/users/{id}`.
@@ -180,6 +180,8 @@ pub(super) struct TimedRoute {
     overdue: UpDownCounter,
     /// This route's part of `overdue`.
     reported: AtomicI64,
+    /// The value of [`forks`] in the process that `reported` is about.
+    forks: AtomicU64,
 }
 
 impl TimedRoute {
@@ -195,6 +197,7 @@ impl TimedRoute {
             open: Open::new(()),
             overdue: judged.overdue.member([method, route]),
             reported: AtomicI64::new(0),
+            forks: AtomicU64::new(forks()),
         });
         if let Some(registry) = judged.registry.upgrade() {
             let _ = add_weak_collector(&registry, &timed, |timed| {
@@ -205,6 +208,10 @@ impl TimedRoute {
     }
 
     fn report(&self, overdue: i64) {
+        // In a forked child, the series has started again from zero.
+        if self.forks.swap(forks(), Relaxed) != forks() {
+            self.reported.store(0, Relaxed);
+        }
         self.overdue.add(overdue - self.reported.swap(overdue, Relaxed));
     }
 }

@@ -3,6 +3,8 @@
 mod allocations;
 mod bodies;
 mod exemplars;
+#[cfg(unix)]
+mod forked;
 mod grpc;
 mod increases;
 mod metrics;
