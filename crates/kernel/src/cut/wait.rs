@@ -45,8 +45,14 @@ impl StampedBuffer {
             .shards
             .iter()
             .flat_map(|shard| [0, 1].map(|index| StampedBuffer { shard, index }));
+        all.filter(move |buffer| buffer.is_up_to(epoch))
+    }
+
+    /// Whether the buffer is stamped with `epoch` or an earlier epoch.
+    #[inline(always)]
+    pub(super) fn is_up_to(self, epoch: u64) -> bool {
         let first_epoch = if is_weakened(Site::EarlierBuffers) { epoch } else { FREE + 1 };
-        all.filter(move |buffer| (first_epoch..=epoch).contains(&buffer.shard.stamp(buffer.index)))
+        (first_epoch..=epoch).contains(&self.shard.stamp(self.index))
     }
 
     pub(super) fn ptr(self) -> ArenaPtr {

@@ -6,6 +6,7 @@ mod buffer;
 mod cohorts;
 mod gauges;
 mod groups;
+mod latest;
 #[cfg(all(target_os = "linux", not(tachometer_portable)))]
 mod memory;
 mod modes;
