@@ -329,7 +329,10 @@ impl OtlpEncoder {
         markers: Option<&EndMarkers>,
         sink: &mut Sink<'_>,
     ) -> io::Result<()> {
-        snapshot.columns().request_hdr_buckets();
+        match self.settings.temporality {
+            Temporality::Cumulative => snapshot.columns().request_integer_hdr_buckets(),
+            Temporality::Delta => snapshot.columns().request_hdr_buckets(),
+        }
         // Decide what became of the previous request. A delta that was not committed is lost. A
         // cumulative request counts as delivered, unless the same snapshot is encoded again.
         if self.settings.temporality == Temporality::Delta || self.cursor.is_staged(snapshot) {

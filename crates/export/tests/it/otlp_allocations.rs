@@ -1,8 +1,9 @@
 //! After its first few requests, an OTLP protobuf encoder does not allocate, with either
-//! temporality.
+//! temporality. A cumulative one does not make snapshots merge buckets that it does not export.
 
 use tachometer::{
-    Counter, Encoder, Family, Histogram, OtlpEncoder, Precision, Registry, Temporality, Unit,
+    Counter, Encoder, Family, Histogram, JsonEncoder, OtlpEncoder, Precision, Registry,
+    Temporality, Unit,
 };
 use test_support::counting::allocations;
 use test_support::manual_engine;
@@ -54,5 +55,41 @@ fn encoding_does_not_allocate_after_the_first_requests() {
             assert_eq!(count, 0, "round {round}, {temporality:?}");
         }
         assert!(body.len() > 50_000, "too little output: {} bytes", body.len());
+    }
+}
+
+/// Merging the HDR buckets of a histogram with few new values allocates, so allocations count it.
+#[test]
+fn float_histograms_are_merged_only_for_the_encoders_that_read_their_hdr_buckets() {
+    const SERIES: usize = 200;
+    // Returns the least allocations of a snapshot, and the least of encoding one.
+    fn least_allocations(mut encoder: impl Encoder) -> [usize; 2] {
+        let registry = Registry::new();
+        let sizes = registry.metric("size", "Sizes.").limit(SERIES);
+        let sizes = sizes.float_histogram_family(&["key"], &[1.0, 10.0]).unwrap();
+        let engine = manual_engine(&registry);
+        let (mut body, mut least) = (Vec::with_capacity(1 << 20), [usize::MAX; 2]);
+        for round in 0..8 {
+            (0..SERIES).for_each(|key| sizes.at(&[&key.to_string()]).record(f64::from(round)));
+            let mut snapshot = None;
+            let of_snapshot = allocations(|| snapshot = Some(engine.refresh())) as usize;
+            let snapshot = snapshot.unwrap();
+            body.clear();
+            let of_encoding = allocations(|| encoder.encode(&snapshot, &mut body)) as usize;
+            encoder.acknowledge(&snapshot);
+            // The first rounds grow buffers, and precede the encoder's request.
+            if round >= 3 {
+                least = [least[0].min(of_snapshot), least[1].min(of_encoding)];
+            }
+        }
+        least
+    }
+    let [unmerged, of_encoding] = least_allocations(OtlpEncoder::protobuf());
+    assert_eq!(of_encoding, 0);
+    let delta = OtlpEncoder::protobuf().temporality(Temporality::Delta);
+    let [for_delta, of_encoding] = least_allocations(delta);
+    assert_eq!(of_encoding, 0);
+    for merged in [for_delta, least_allocations(JsonEncoder::new())[0]] {
+        assert!(merged >= unmerged + SERIES, "{merged} allocations against {unmerged}");
     }
 }
