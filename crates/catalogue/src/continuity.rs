@@ -8,13 +8,14 @@ use crate::served::node_labels;
 
 /// How far back a replica's former membership and commit index are looked up.
 const MEMORY: &str = "10m";
-/// The most to which the shares of one membership can add up: 1, with room for rounding.
+/// The parts of a split group together have at most all of its former voters. This is the limit for
+/// the sum of their shares: 1, with room for rounding.
 const WHOLE: f64 = 1.001;
 
 /// The number of a group's serving leaders, if it has several.
 pub(crate) const LEADERS: &str = "raft:several_leaders:count";
-/// For each of a group's several leaders whose membership has shrunk without a removal, the share
-/// of the former voters that is left.
+/// The recorded series with a leader's number of voters as a share of its former number. It exists
+/// only if the group has several leaders, and the number fell without the removal of a node.
 pub(crate) const SHRUNK: &str = "raft:shrunk_membership:ratio";
 /// The value of [`LEADERS`] for a group that has split into separate memberships.
 pub(crate) const DIVIDED: &str = "raft:leaders_of_divided_group:count";
@@ -37,8 +38,8 @@ pub(crate) fn shrunk_memberships(leaders: &str, nodes: &str) -> String {
     )
 }
 
-/// Returns the groups that have several `shrunk` memberships, which together are no larger than the
-/// former one.
+/// Returns PromQL for the groups that have split: several leaders have each lost voters, and
+/// together have no more than the group had. `shrunk` gives each leader's share of those voters.
 fn parts_of_one(shrunk: &str, nodes: &str) -> String {
     format!("count without ({nodes}) ({shrunk}) > 1 and sum without ({nodes}) ({shrunk}) < {WHOLE}")
 }
@@ -50,7 +51,7 @@ pub(crate) fn divided_groups() -> String {
     format!("{LEADERS} and ({parts} or last_over_time({DIVIDED}[{MEMORY}]))")
 }
 
-/// Returns the value that `metric` had a time `ago`, if it has since fallen or ended.
+/// Returns PromQL for the value that `metric` had a time `ago`, if it has since fallen or ended.
 fn before_fall(metric: &str, ago: &str) -> String {
     format!("{metric}{{remainder=\"\"}} offset {ago} > 0 unless {metric} >= {metric} offset {ago}")
 }
@@ -70,8 +71,8 @@ pub(crate) fn former_commits(period: &str) -> String {
     )
 }
 
-/// Returns the leaders whose logs end before the `former` commit index of a replica that has lost
-/// those entries too. That cannot happen in a correct Raft group.
+/// Returns PromQL for the leaders that lack committed entries: their log ends before the `former`
+/// commit index of a replica that has lost those entries too. A correct group never has any.
 ///
 /// A restart can reset the commit index, so the last log index is compared where a node reports it.
 /// A group with several `leaders` is skipped, because another leader may have the entries.
@@ -88,8 +89,8 @@ pub(crate) fn commits_lost() -> String {
     leaders_behind(&format!("max_over_time({FORMER_COMMIT}[{MEMORY}])"), LEADERS, &node_labels())
 }
 
-/// Returns the groups that have fallen apart, and the leaders that have lost commits, as queries
-/// that need no rules. `nodes` lists the labels that separate nodes.
+/// Returns two queries that need no recording rules: one for the groups that have split, and one
+/// for the leaders that have lost commits. `nodes` lists the labels that separate nodes.
 pub fn without_rules(nodes: &str) -> [String; 2] {
     let leaders = format!("({})", several_leaders(nodes));
     let parts = parts_of_one(&shrunk_memberships(&leaders, nodes), nodes);

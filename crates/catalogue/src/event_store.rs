@@ -88,7 +88,7 @@ labels! {
 /// The display names of the values of `control_plane_core_health_status`.
 const HEALTH_STATES: &[(f64, &str)] = &[(0.0, "unhealthy"), (1.0, "healthy")];
 
-/// Rejected events are ignored while they are under this share of the ingested ones.
+/// `HighErrorRate` ignores rejected events while they are under this share of the ingested ones.
 const TRICKLE_SHARE: f64 = 0.01;
 /// Rejections are blamed on the clients if invalid requests account for this share of them. It is
 /// below 1, because the counters of one event do not rise at the same instant.

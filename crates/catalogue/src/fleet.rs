@@ -79,8 +79,9 @@ fn stale_target() -> String {
 // After `=>`, methods of `declare::Series` set up each metric's dashboard panel and alerts. `plots`
 // takes a PromQL query and a legend, which may be empty.
 //
-// The families have the highest limit. The series of removed targets last for some snapshots, so
-// the default limit would leave no room for the targets that replace them.
+// The families below allow the most series that a family can have. The series of removed targets
+// last for some snapshots, so the default limit would leave no room for the targets that replace
+// them.
 bundle! {
     /// The status of a fleet's scrape targets.
     pub struct FleetMetrics("fleet_", "Fleet") {

@@ -10,7 +10,8 @@ use crate::served::{Cancelled, Hanging, Judges as _, Late, RequestSeries, Servic
 use tachometer_engine::limits::DEFAULT_FAMILY_LIMIT;
 use tachometer_engine::{Counter, Family, UpDownCounter, bundle};
 
-/// The limit of the family of outcomes. A route has a series for each of five results.
+/// The most series that a counter of request outcomes may have. It is five times the default,
+/// because a route has a series for each of five results.
 pub(crate) const OUTCOME_LIMIT: usize = 5 * DEFAULT_FAMILY_LIMIT;
 
 bundle! {

@@ -4,7 +4,8 @@
 pub const CLUSTER_LABELS: [&str; 6] =
     ["cluster", "job", "namespace", "region", "env", "environment"];
 
-/// Those of the [`CLUSTER_LABELS`] that one cluster may span, if the series of its nodes show that.
+/// Those of the [`CLUSTER_LABELS`] that may differ within one cluster, as when it has a node in
+/// each region. The diagnosis infers from the nodes' series whether they do.
 pub const SPANNED_LABELS: [&str; 3] = ["job", "namespace", "region"];
 
 /// Labels that identify a consensus group within a cluster.

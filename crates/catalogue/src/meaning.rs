@@ -89,7 +89,7 @@ impl Topic {
     }
 }
 
-/// Selects the limit of an alert.
+/// Picks an alert's threshold, in seconds, from those that the expected latency implies.
 pub type Limit = fn(Latencies) -> f64;
 
 /// What a built-in alert means.
@@ -99,12 +99,13 @@ pub struct Meaning {
     pub name: &'static str,
     /// How it relates to other alerts.
     pub role: Role,
-    /// Its topic, if the diagnosis knows it.
+    /// What the alert reports, which tells the diagnosis how to explain it. `None` if the diagnosis
+    /// does not know the alert.
     topic: Option<Topic>,
-    /// Its limit, if that follows from the expected latency.
+    /// Picks the alert's threshold, if that depends on the latency that clients expect.
     limit: Option<Limit>,
-    /// Whether it judges the clients of a server's routes. Such an alert has no diagnosis, but the
-    /// series that it lacks are listed as unchecked.
+    /// Whether the alert pages when the clients of a server's routes are not served. Such an alert
+    /// has no diagnosis, but the diagnosis still reports if the series that it needs are missing.
     judges_routes: bool,
 }
 

@@ -26,9 +26,10 @@ labels! {
     }
 }
 
-/// Returns PromQL for `metric` as a fraction, also on the nodes that export percentages, as
-/// fog-compute's do. The memory usage tells them apart, because an idle CPU or an empty disk is
-/// below 1 in either unit.
+/// Returns PromQL for `metric` as a fraction from 0 to 1, even if a node exports percentages, as
+/// those of the fog-compute project do. A value above 1 is a percentage, and so is every value of a
+/// node whose memory usage is above 1. That second test is needed because an idle CPU or an empty
+/// disk is below 1 in either unit.
 fn as_fraction(metric: &str) -> String {
     format!("{metric} <= 1 unless node_memory_usage > 1 or {metric} / 100 <= 1")
 }

@@ -49,8 +49,8 @@ pub struct RequestSeries {
     /// Selects the counters of the requests that have ended, without redirects and the mistakes of
     /// clients.
     pub(crate) ended: &'static str,
-    /// Counts the requests of the last 15 s instead of `ended`, for the operations of a node that
-    /// lacks those counters.
+    /// A fallback expression for the number of requests in the last 15 s. It is used for each
+    /// operation of a node that lacks the counters in `ended`.
     pub(crate) stand_in: Option<&'static str>,
     /// Selects the counters of the requests that have failed.
     pub(crate) failed: &'static str,
@@ -115,9 +115,9 @@ impl RequestSeries {
         ))
     }
 
-    /// Returns the requests that have suffered in `window`, with the label `how`. Healthy
-    /// operations have no result, so the rules that follow cost nothing for them. `nodes` are the
-    /// labels to sum over.
+    /// Returns PromQL for the number of requests in `window` that failed, were late, hang, or were
+    /// cancelled in bulk. The label `how` says which. Healthy operations have no result, so the
+    /// rules that read this one cost nothing for them. `nodes` lists the labels to sum over.
     pub fn suffering(&self, nodes: &str, window: &str) -> String {
         self.suffering_with(self.given_up(nodes, window).as_deref(), nodes, window)
     }
@@ -143,7 +143,8 @@ impl RequestSeries {
         format!("sum without ({}, {nodes}) ({ways})", self.outcome)
     }
 
-    /// Returns the requests that have ended in `window`, or hang.
+    /// Returns PromQL for the number of requests that ended in `window` or still hang, summed over
+    /// the labels in `nodes`.
     pub fn all(&self, nodes: &str, window: &str) -> String {
         self.all_with(self.given_up(nodes, window).as_deref(), nodes, window)
     }
@@ -174,7 +175,7 @@ pub fn share(suffering: &str, all: &str) -> String {
     format!("clamp_max(sum without (how) ({suffering}) / {all}, 1)")
 }
 
-/// A service whose requests are judged.
+/// The request series of a service, and the texts of its alerts for clients that are not served.
 pub(crate) struct Service {
     /// The beginning of the names of its recording rules, such as `raft:requests`. It ends with
     /// `requests`.
@@ -185,7 +186,7 @@ pub(crate) struct Service {
     /// The name and the summary of the warning.
     pub warning: (&'static str, &'static str),
     pub component: &'static str,
-    /// Built with [`description`].
+    /// The template of both alerts' description, built with the macro [`description`].
     pub description: &'static str,
     pub action: &'static str,
 }
@@ -276,8 +277,8 @@ impl Judges for Series {
     }
 }
 
-/// Returns the default list of the labels that tell the replicas of one group apart. The roster may
-/// replace it in a rule.
+/// Returns the default list of the labels that tell the replicas of one group apart. The list in a
+/// rule is adjusted later if the operator or the diagnosis finds that other labels do so.
 pub(crate) fn node_labels() -> String {
     [&PROCESS_LABELS[..], &REPLICA_LABELS, &["node"]].concat().join(", ")
 }

@@ -12,7 +12,7 @@ pub const ERROR_SHARE: f64 = 0.05;
 pub const PAUSED_SHARE: f64 = 0.1;
 /// The seconds per second for which the threads of a process may wait for a CPU or for their quota.
 pub const STARVED_SHARE: f64 = 0.25;
-/// How many times as long as its peers a node may take.
+/// A node counts as slow if it takes over this many times as long as its peers.
 pub const PEER_RATIO: f64 = 5.0;
 
 /// The share of a leader's writes or reads that may fail.
@@ -20,8 +20,8 @@ pub const FAILED_SHARE: f64 = 0.1;
 /// Writes count as waiting for a stage if it takes this share of their time, and for a follower if
 /// it causes this share of the waits for a quorum.
 pub const WAITED_SHARE: f64 = 0.25;
-/// A typical commit can have waited for a follower's operation only if it takes at least this share
-/// of that operation's typical duration.
+/// A follower's slow append or apply is blamed only if the median commit takes at least this share
+/// of that operation's median. Faster commits cannot have waited for it.
 pub const AWAITED_SHARE: f64 = 0.8;
 /// Routine operations can cause up to this many changes of leader within a few minutes.
 pub const LEADER_CHANGES: f64 = 3.0;

@@ -1,4 +1,5 @@
-//! Tells a dashboard the roles of the labels in a source. It works without a rule engine.
+//! Tells a dashboard which labels in its data separate clusters, groups and nodes. This works
+//! without a rule engine.
 
 use crate::reader::{IDENTITIES, REVIEW_MS, Reader, run_once};
 use crate::roster::naming::Naming;
@@ -14,21 +15,22 @@ use tachometer_query::{QueryError, Settings, Source};
 #[derive(Clone, Debug, Default)]
 pub struct Layout {
     roster: Arc<Roster>,
-    /// The operator's roles with which the roster was read.
+    /// The operator's settings of labels, such as `region=node`, when `roster` was read.
     given: Roles,
-    /// The time for which it was read.
+    /// The query time at which `roster` was read.
     read_ms: Option<i64>,
-    /// The labels in which replicas have differed.
+    /// The names of the labels whose values have differed between replicas, now or earlier.
     varying: BTreeSet<String>,
 }
 
 impl Layout {
-    /// Returns the layout at `time_ms`. It keeps what this one has learned from replicas that are
-    /// gone. The `given` roles take precedence over those that the source has recorded.
+    /// Returns which labels separate clusters, groups and nodes at `time_ms`. What `self` has
+    /// learned from replicas that are now gone is kept. `given` has the operator's settings, such
+    /// as `("region", "node")`, which override those recorded in `source`.
     ///
-    /// The search for absent nodes reads a whole day of samples. So while the replicas and the
-    /// operator's roles stay the same, the roster is reused for `REVIEW_MS`, as the rules reuse
-    /// theirs.
+    /// The search for absent nodes reads a whole day of samples. So `self` is returned unchanged
+    /// for `REVIEW_MS`, unless the replicas or the operator's settings change. A rule engine reuses
+    /// its own list of nodes in the same way.
     pub fn next(
         mut self,
         source: &dyn Source,
@@ -52,7 +54,8 @@ impl Layout {
         Ok(Layout { roster, given: reader.given, read_ms: Some(time_ms), varying: self.varying })
     }
 
-    /// Returns why the roles may be wrong, and what to do about it.
+    /// Returns a sentence for the operator if it is unclear what some label separates. The sentence
+    /// names the label, and the setting that decides it.
     pub fn doubt(&self) -> Option<&str> {
         self.roster.ambiguity.as_deref()
     }
@@ -65,7 +68,8 @@ impl Layout {
     /// Returns the labels that together identify a group, starting with those of its cluster.
     pub fn groups(&self) -> Vec<String> {
         let mut names = self.clusters();
-        // This is the order of `Naming::group_of`.
+        // List the labels in the order in which `Naming::group_of` puts them into a group's name:
+        // first the inferred ones, then the standard ones such as `group`.
         let inferred = self.varying.iter().map(String::as_str);
         for name in inferred.filter(|name| !GROUP_LABELS.contains(name)).chain(GROUP_LABELS) {
             if !self.roster.roles.is_node(name) && !names.iter().any(|known| known == name) {
@@ -75,7 +79,7 @@ impl Layout {
         names
     }
 
-    /// Returns how groups are named.
+    /// Returns the [`Naming`] that derives a group's display name from its labels.
     pub fn naming(&self) -> Naming {
         Naming::new(&self.roster, self.varying.clone())
     }

@@ -25,7 +25,8 @@ use tachometer_support::sort;
 /// A node that a leader has added is expected to learn of its membership within this many seconds.
 const TIME_TO_JOIN: f64 = 30.0;
 
-/// Queries that have a result if the series are complete enough, each with what is wrong otherwise.
+/// Checks that the source has enough data for a diagnosis. Each pair is a query, and the sentence
+/// to report if that query returns nothing.
 const PRECONDITIONS: [(&str, &str); 2] = [
     (
         "count(count_over_time(raft_node_info[5m]) > 1)",
@@ -48,7 +49,8 @@ pub struct Survey {
     pub faults: Vec<Fault>,
     /// The reasons why the absence of faults does not prove health, one sentence each.
     pub doubts: Vec<String>,
-    /// What could not be checked, although the verdict does not need it, one sentence each.
+    /// The checks that lack their data, one sentence each. Unlike `doubts`, these do not keep the
+    /// groups from being called healthy.
     pub unchecked: Vec<String>,
 }
 
@@ -60,15 +62,15 @@ pub struct Fault {
     text: String,
     /// The labels that identify its cluster, if there are any.
     pub cluster: Vec<(String, String)>,
-    /// The names of the groups that show the fault, in order. Groups that share their series have a
-    /// name only while they are promoted.
+    /// The sorted names of the groups that show the fault. Where groups share their series, only
+    /// those that currently also have series of their own can be named.
     pub groups: Vec<String>,
-    /// The measurements behind the sentence, one short phrase each.
+    /// The measurements that support the diagnosis, one short phrase each.
     pub evidence: Vec<String>,
 }
 
 impl Fault {
-    /// Returns the node, the cause and the sentence.
+    /// Returns the faulty node, if there is one, with the cause and a sentence that describes it.
     pub fn diagnosis(&self) -> Diagnosis<'_> {
         let node = self.node.as_ref();
         let instance = node.map(|(_, instance)| &**instance).filter(|name| !name.is_empty());
@@ -109,8 +111,9 @@ pub fn survey(
     for (labels, share) in served::unserved(evidence, run)? {
         let share = percent(share);
         let text = format!("Of the requests of {labels}, {share} fail, are late or hang.");
-        // Report a canary separately, because it can fail for a reason outside its group. A sum
-        // over groups has no replica to diagnose, and becomes a doubt.
+        // Report a canary separately, because it can fail for a reason outside its group. Requests
+        // that are summed over several groups match no replica that could be diagnosed, so they are
+        // only listed as a reason to doubt the cluster's health.
         if labels.get("canary").is_some() {
             canaries.push((roster.cluster_of(&labels), text));
         } else if let Some(replica) = evidence.replica_of(&labels) {
@@ -215,8 +218,9 @@ pub fn survey(
 /// Returns the current faults of a group's members, and the explanations of what its clients
 /// suffer.
 fn of_group(found: &GroupFindings<'_>) -> Vec<Finding> {
-    // Ignore the faults of non-members, unless their leader has seen them lag for long. A member
-    // that has lost its log takes itself for a newcomer.
+    // Ignore the faults of a node that says it is not a member, unless its leader has seen it lag
+    // for `TIME_TO_JOIN`. It may then be a member that has lost its log, and with it the knowledge
+    // of its membership.
     let lag = |id: &str| Some(found.serving?.followers.get(id)?.lag);
     let is_non_member = |id: &str| {
         found.replicas.get(id).is_some_and(|replica| replica.is_non_member)
@@ -248,8 +252,9 @@ fn doubt(found: &GroupFindings<'_>) -> Option<String> {
     }
     let text = "A group has no visible leader that is known to serve it: the leader is not scraped, \
                 is being elected, has a silent loop or leaves writes waiting, or raft_serving is missing.";
-    // Judge promoted groups by their nodes' counts, which include them. Their leaders may have no
-    // series of their own.
+    // Where groups share their series, rely on each node's counts of its groups. Skip a replica
+    // that is promoted to series of its own: the counts include it, and its leader may have no
+    // series of that group.
     let lacks_leader = |replica: &&Replica| match &replica.counts {
         Some(counts) => counts.lacks_leader(),
         None => replica.promoted.is_none() && found.serving.is_none(),

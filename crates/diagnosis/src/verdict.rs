@@ -19,7 +19,8 @@ pub struct Verdict {
 }
 
 impl Verdict {
-    /// Makes the next [`review`](Self::review) due, with the roles that the operator has given.
+    /// Sets the labels that the operator has declared to separate nodes or clusters. The next
+    /// [`review`](Self::review) then runs without waiting for its interval.
     pub fn configure(&mut self, given: Roles) {
         self.reader.configure(given);
         self.reviewed_ms = None;
@@ -31,7 +32,8 @@ impl Verdict {
         self.reader.lacks_series = lacks_series;
     }
 
-    /// Updates the roster and what is unchecked, if that is due.
+    /// Rereads which nodes are expected, and which checks lack their data. It does so only once per
+    /// `REVIEW_MS`, or as soon as the first nodes appear in a local source.
     pub fn review(&mut self, reading: &mut Reading<'_>) {
         let is_recent = self.reviewed_ms.is_some_and(|ms| reading.now_ms.abs_diff(ms) < REVIEW_MS);
         if is_recent && !self.reader.sees_first_nodes(reading) {
@@ -43,7 +45,8 @@ impl Verdict {
             unchecked.unwrap_or_else(|error| vec![format!("The roster cannot be read: {error}")]);
     }
 
-    /// Adds a diagnosis to the annotations of active alerts. Each item has an alert's labels first.
+    /// Adds a diagnosis to the annotations of active alerts. Each item of `alerts` holds an alert's
+    /// labels and its annotations.
     pub fn annotate(
         &mut self,
         alerts: Vec<(&Labels, &mut Labels)>,
@@ -65,22 +68,23 @@ impl Verdict {
         Ok(self.reader.interval(reading)?.seconds)
     }
 
-    /// Returns the roles of labels, both given and inferred.
+    /// Returns which labels separate nodes and clusters, whether configured or inferred.
     pub fn roles(&self) -> &Roles {
         &self.reader.roster.roles
     }
 
-    /// Returns how groups are named.
+    /// Returns the [`Naming`] that derives a group's display name from its labels.
     pub fn naming(&self) -> Naming {
         self.reader.roster.naming()
     }
 
-    /// Returns the labels of the nodes that run, and then of those that should.
+    /// Returns the labels of each visible node, followed by those of each replica that is expected
+    /// but has no series.
     pub fn nodes(&self) -> impl Iterator<Item = &Labels> {
         self.reader.roster.processes.iter().chain(&self.reader.roster.absent)
     }
 
-    /// Returns what the last review could not check, one sentence each.
+    /// Returns a sentence for each check that lacked its data at the last [`review`](Self::review).
     pub fn unchecked(&self) -> &[String] {
         &self.unchecked
     }
@@ -90,7 +94,7 @@ impl Verdict {
         self.error.as_deref()
     }
 
-    /// Returns the memory of its queries' bindings.
+    /// Returns the bytes that the diagnosis uses to remember which series each query matches.
     pub fn binding_bytes(&self) -> usize {
         self.reader.bindings().map(BindingSlot::bytes).sum()
     }

@@ -1,4 +1,5 @@
-//! The routes of an event store and of its control plane as [services](crate::served).
+//! Defines the series from which the rules in [`served`](crate::served) decide whether the routes
+//! of an event store and of its control plane serve their clients.
 //!
 //! A route is judged by the outcomes that `HttpLayer` records, or else by the statuses of its
 //! requests.
@@ -12,7 +13,8 @@ use tachometer_engine::{Counter, Family, UpDownCounter, bundle};
 /// `HighIngestionLatency` warns.
 const INGEST_LATENCY: Duration = Duration::from_secs(1);
 
-/// The label matchers for the routes that [`stated_latency`] knows.
+/// The PromQL label matchers for the routes that ingest events. They must select the same routes as
+/// [`stated_latency`].
 macro_rules! ingests {
     () => {
         r#"method="POST", endpoint=~".*/events(/batch)?""#
@@ -20,8 +22,9 @@ macro_rules! ingests {
 }
 pub(super) const INGESTS: &str = ingests!();
 
-/// Returns the latency that the event store's bundle states for a route. Only ingests have one,
-/// because a query, a replay or a compaction may rightly take any time.
+/// Returns the time after which a request to a route of an event store is late. Only the routes
+/// that ingest events have one, because a query, a replay or a compaction may rightly take any
+/// time.
 #[doc(hidden)]
 #[inline]
 pub fn stated_latency(method: &str, route: &str) -> Option<Duration> {
@@ -70,8 +73,8 @@ pub(super) fn store() -> Service {
                 r#"allsource_http_route_outcomes_total{result="error"} or "#,
                 r#"allsource_http_requests_total{status=~"5..|error|panicked"}"#,
             ),
-            // Without the layer's outcomes, every cancelled ingest counts as late. Only the layer
-            // can tell that a client gave up early.
+            // If `HttpLayer` records no outcomes, every cancelled ingest counts as late. Only that
+            // layer can tell that a client gave up before the request was late.
             late: Late::Counters(concat!(
                 r#"allsource_http_route_outcomes_total{result="late"} or "#,
                 r#"allsource_http_requests_total{status="cancelled", "#,

@@ -72,7 +72,7 @@ fn stalled(operator: &str) -> String {
     )
 }
 
-/// The recorded series of [`behind`].
+/// The recorded series with the number of blocks by which a validator is [`behind`] its peers.
 const BEHIND: &str = "hotstuff:blocks_behind:count";
 
 /// Selects the validators that are behind a visible peer. It compares the peer's lowest height in
@@ -88,8 +88,9 @@ fn behind() -> String {
     )
 }
 
-/// Selects the targets of a chain whose node is gone, using the series in which the roster's rules
-/// remember nodes. Other alerts page if no node is left, or if the scrapes of a fleet fail.
+/// Selects the scrape targets that once had a validator of a running chain, and no longer export
+/// one. It reads the series in which `unbundled::roster` remembers nodes. Other alerts page if no
+/// node is left, or if the scrapes of a fleet fail.
 #[inline]
 fn gone() -> String {
     // Do not match on `region`. A chain may have one validator in each region, and no label tells a

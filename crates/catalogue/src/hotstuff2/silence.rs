@@ -37,8 +37,8 @@ pub(super) fn timeouts() -> String {
     )
 }
 
-/// Selects the peers that sent nothing while a quarter of the peers voted repeatedly. Votes are the
-/// measure because a node that should get one peer's vote should get the votes of all.
+/// Selects the peers that sent nothing while a quarter of the peers voted repeatedly. The
+/// comparison uses votes, because a node that is sent one peer's votes should get those of all.
 pub(super) fn silent_peers() -> String {
     let all = "hotstuff_messages_received_total";
     let silent = |window: &str, votes: u32, is_known: &str| {

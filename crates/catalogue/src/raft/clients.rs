@@ -1,4 +1,5 @@
-//! A Raft group as a [service](crate::served) whose writes and reads are judged.
+//! Defines the series from which the rules in [`served`](crate::served) decide whether a Raft group
+//! serves its clients' writes and reads.
 
 use crate::labels::ALERT_LABELS;
 use crate::served::{Cancelled, Hanging, Late, RequestSeries, Service, description};
@@ -46,8 +47,9 @@ pub(crate) fn service() -> Service {
 
 /// Returns the expression of [`LATE_REQUESTS`], for native and for classic histograms.
 ///
-/// The timed writes of a node that reports no requests stand in for them. They are left out if
-/// `RaftWritesSlow` has paged for that window, which it does only if they are slow without a pause.
+/// If a node's application reports no write requests, the slow writes that its Raft adapter has
+/// timed are counted instead. They are left out if `RaftWritesSlow` has fired in the same 15 s,
+/// because that has paged already. That alert alone would miss writes that are slow on and off.
 pub(super) fn late_requests() -> String {
     format!(
         r#"{} or label_replace(({}) unless ignoring (operation, result, {ALERT_LABELS}) {}, "operation", "write", "", "")"#,
@@ -84,8 +86,8 @@ pub fn portable_late_requests(window: &str) -> String {
     )
 }
 
-/// Returns the series of the Raft groups and of the canaries, for queries over `window` that need
-/// no recording rule and run on any server.
+/// Returns the request series of Raft groups and of canaries, in that order. Queries over `window`
+/// that are built from them need no recording rule, and run on any server.
 pub fn groups_and_canaries(window: &str) -> [RequestSeries; 2] {
     let mut groups = service().requests;
     groups.stand_in = None;

@@ -19,15 +19,17 @@ use tachometer_support::late::{MEMORY_SECONDS, RESTART_HOURS};
 /// For each node, the number of its groups that no visible leader serves.
 const UNSERVED: &str = "raft:groups_unserved:count";
 /// For each node, the number of its replicas without a quorum, minus the number of leaders that
-/// find it silent. This catches an idle leader that is cut off, which does not notice that and
-/// still counts as serving.
+/// find the node silent. This catches groups whose idle leader is cut off from the others. Such a
+/// leader notices nothing, and still counts as serving.
 const UNMISSED: &str = "raft:groups_unmissed:count";
-/// The promoted replicas, with the labels of their own series.
+/// The recorded series for each *promoted* replica, which is one that has series of its own besides
+/// those that its node's groups share. It has the labels of the replica's own series.
 const PROMOTED: &str = "raft:group_promoted:info";
-/// The promoted replicas on the nodes whose groups are all served.
+/// The [`PROMOTED`] replicas whose group is known to have a serving leader, because all groups of
+/// their node have one.
 pub(super) const SERVED: &str = "raft:group_served:info";
-/// The groups that are not promoted on all voters, or whose promotion on a node has just begun or
-/// ended.
+/// The groups whose own series are incomplete: some voter does not export them, or a node has just
+/// begun or ceased to.
 pub(super) const PARTIAL: &str = "raft:group_partly_promoted:info";
 /// The share of the last minute in which a promoted replica served its group, if that share is low
 /// and it has been the leader throughout.
@@ -43,8 +45,8 @@ const FEWEST_VOTERS: &str = "raft:groups_fewest_voters:last";
 /// since.
 const GONE: &str = "raft:groups_peers_gone:count";
 
-/// A stand-in for a bundle, which lists the names of these rules. A bundle names it after `beside`,
-/// so that a custom prefix also renames the rules.
+/// Lists the names of the recording rules that other bundles' alerts read. A `bundle!` names this
+/// type after `beside`, as it would a bundle, so that a custom prefix also renames these rules.
 pub(super) struct CountRules;
 
 impl CountRules {
@@ -136,12 +138,13 @@ pub fn raft_group_bundles() -> Vec<Bundle> {
     ]
 }
 
-/// PromQL for the promoted replicas, with the labels of their own series. The rules need this list
-/// because a node can also have plain probes, which its counts do not cover.
+/// PromQL for the replicas that have been promoted from their node's shared series to series of
+/// their own, with the labels of the latter. The rules need this list because a node can also have
+/// groups that never share their series, and that its counts of groups do not cover.
 pub const PROMOTED_REPLICAS: &str = r#"max without (promoted, remainder) (label_replace(raft_groups_promoted == 1, "group", "$1", "promoted", "(.*)"))"#;
 
-/// Returns the number of each node's groups that no visible leader serves. `nodes` lists the labels
-/// that separate nodes.
+/// Returns PromQL for the number of each node's groups that no visible leader serves. `nodes` lists
+/// the labels that separate nodes.
 pub fn unserved_groups(nodes: &str) -> String {
     format!(
         "raft_groups_expected - ignoring ({nodes}) group_left () sum without ({nodes}) (raft_groups_served) \
@@ -149,7 +152,8 @@ pub fn unserved_groups(nodes: &str) -> String {
     )
 }
 
-/// Returns the condition of `RaftGroupsUnserved`.
+/// Returns the condition of `RaftGroupsUnserved`: some of a node's groups are not served, and not
+/// all such replicas have the series of their own (`unlisted`) that other alerts need.
 pub(super) fn unserved_beyond_examples() -> String {
     format!(
         "({UNSERVED} > 0 or {UNMISSED}) \

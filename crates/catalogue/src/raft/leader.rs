@@ -12,9 +12,10 @@ use tachometer_engine::declare::Series;
 const RARELY_SERVED: &str = "raft:rarely_served:ratio1m";
 /// The number of leader changes in the last minute, if they are many and still going on.
 const CHANGES: &str = "raft:ongoing_leader_changes:increase1m";
-/// The [`CHANGES`] of a group whose writes are slow.
+/// The number of recent leader [`CHANGES`], for a group whose writes are also slow.
 const CHANGES_WITH_SLOW_WRITES: &str = "raft:leader_changes_with_slow_writes:increase1m";
-/// The [`CHANGES`] of a group that has gaps in its service, and does not report its requests.
+/// The number of recent leader [`CHANGES`], for a group that often had no serving leader, and whose
+/// application does not report its requests.
 const CHANGES_WITH_GAPS: &str = "raft:leader_changes_with_gaps:increase1m";
 
 /// Lets a declaration in `bundle!` say `records_leadership()`.
@@ -34,7 +35,8 @@ impl RecordsLeadership for Series {
 
 /// Returns the expression of [`RARELY_SERVED`]. The time served is known in full only if the
 /// leaders' series were visible throughout. So most voters must have been visible before the minute
-/// and early in it, and a promoted group must have had series on all voters.
+/// and early in it. Where groups share their series, all voters must have exported this group's
+/// own.
 fn rarely_served() -> String {
     let nodes = format!("without ({})", node_labels());
     format!(
@@ -68,7 +70,8 @@ fn changes_with_slow_writes() -> String {
     format!("{CHANGES} and ignoring ({}) ({writes}) > {}", node_labels(), LIMITS.request)
 }
 
-/// Returns the [`CHANGES`] of the groups that were served for less than `share` of the time.
+/// Returns PromQL for the number of recent leader [`CHANGES`], in the groups that had a serving
+/// leader for less than `share` of the last 20 s.
 fn changes_while_served_under(share: f64) -> String {
     let nodes = node_labels();
     format!(
@@ -77,9 +80,9 @@ fn changes_while_served_under(share: f64) -> String {
     )
 }
 
-/// Returns the expression of [`CHANGES_WITH_GAPS`]. The time served is imprecise, because the nodes
-/// are sampled at different times. So a group that reports its requests is left to be judged by
-/// those.
+/// Returns the expression of [`CHANGES_WITH_GAPS`]. The time for which a leader served is
+/// imprecise, because the nodes are sampled at different times. So this skips a group whose
+/// application reports its requests, since those show better whether clients suffer.
 fn changes_with_gaps() -> String {
     format!(
         "{} unless ignoring (operation, result, {}) raft_requests_total > 0",
@@ -89,7 +92,7 @@ fn changes_with_gaps() -> String {
 }
 
 /// Returns the condition that the leader keeps changing while the group's clients suffer. The
-/// alerts of one leader miss that, because it is replaced before their holds have passed.
+/// alerts about a single leader miss that, because each leader is replaced before they can fire.
 pub(super) fn unstable_leader() -> String {
     let rarely_served = changes_while_served_under(1.0 - 3.0 * FAILED_SHARE);
     format!("{CHANGES_WITH_SLOW_WRITES} or {CHANGES_WITH_GAPS} or {rarely_served}")

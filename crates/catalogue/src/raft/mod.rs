@@ -191,7 +191,8 @@ bundle! {
         /// Role of each node: 0 none, 1 leader, 2 candidate, 3 follower, 4 learner.
         pub node_state: Family<Gauge, 1> = "node_state", keys(["node"])
             => asks("What is each node's role, and when did it change?"), titled("Role"), combined(Omit), headline(), states(NODE_STATES),
-               // A remainder lists the nodes of its groups, but not their roles.
+               // Leave out the series that many groups share. They list the groups' nodes, but not
+               // their roles.
                plots("raft_node_state{remainder=\"\"}", "");
         /// The current term.
         pub current_term: Gauge = "current_term"

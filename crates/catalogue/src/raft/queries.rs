@@ -20,8 +20,9 @@ pub(super) const LIMITS: Latencies = Latencies::DEFAULT;
 const ID_AS_FOLLOWER: &str = r#"label_replace(label_replace(raft_node_info, "follower", "$1", "node", "(.*)"), "follower", "$1", "exported_node", "(.+)")"#;
 
 /// Restricts `condition` to the replicas whose group is not known to have a serving leader. The
-/// remainder of `Worst` is always excluded, because it covers different groups on each node. Its
-/// troubled groups are judged by their itemized gauges instead.
+/// series in which `Worst` combines its unselected groups (the remainder) are always excluded,
+/// because they cover different groups on each node. A troubled group among those still exports a
+/// few gauges of its own, and is judged by them.
 pub(crate) fn unless_served(condition: &str) -> String {
     format!(
         "{condition} unless ignoring ({}) (raft_serving == 1 or {SERVED} or raft_serving{{remainder!=\"\"}})",
@@ -72,14 +73,15 @@ pub(super) fn reads_failing() -> String {
     format!("{} or {}", failing_on_leader("raft_reads_total"), on_leader(&hanging))
 }
 
-/// The time for which a leader has waited for each follower. A node that does not export that age
-/// has only a timestamp, which is compared with the time of its sample rather than with the current
-/// time, so that a long sampling interval does not look like a silent follower.
+/// PromQL for the time for which a leader has waited for each follower. Some nodes export only the
+/// timestamp of the last response. That is compared with the time of its sample rather than with
+/// the current time, so that a long sampling interval does not look like a silent follower.
 pub(super) const FOLLOWER_SILENCE: &str = "(raft_follower_silence_seconds and raft_follower_last_heartbeat_timestamp_seconds > 0 \
      or timestamp(raft_follower_last_heartbeat_timestamp_seconds) - (raft_follower_last_heartbeat_timestamp_seconds > 0))";
 
-/// Returns the nodes without a log, in a group that has no members. A node that still replays its
-/// log has NaN for its term, or does not run yet.
+/// Returns PromQL for the nodes without a log, in a group that has no members. The group is skipped
+/// while one of its nodes may still be replaying its log: such a node has NaN for its term, or does
+/// not run yet.
 pub(super) fn nodes_without_log() -> String {
     format!(
         "raft_current_term == 0 and raft_last_log_index == 0 and raft_running == 1 and raft_member == 0 \
@@ -89,8 +91,8 @@ pub(super) fn nodes_without_log() -> String {
     )
 }
 
-/// Returns the number of a group's nodes that are not members, if they are too few to have been a
-/// majority.
+/// Returns PromQL for the number of a group's nodes that are not members, if they are too few to
+/// have been a majority. They are then taken for spares, rather than for voters without their logs.
 pub(super) fn spare_nodes() -> String {
     let nodes = node_labels();
     format!(
@@ -122,7 +124,8 @@ pub(super) fn slowest_applies() -> String {
     format!("({p99}) unless {}", within_view(&p99, EXECUTION_SHARE))
 }
 
-/// Returns the percentiles that [`slowest_applies`] leaves out.
+/// Returns PromQL for the 99th percentile of the applies, on the BFT validators where that time
+/// fits into a view. No alert fires for these, but the dashboard still plots them.
 pub(super) fn applies_in_time() -> String {
     let p99 = quantile_query("0.99", "raft_apply_duration_seconds", "10s");
     format!("({p99}) <= {EXECUTION_SHARE} * hotstuff_own_timeout_seconds")
@@ -153,9 +156,11 @@ pub(super) fn awaited_followers() -> String {
 }
 
 /// Returns the condition of `RaftSplitBrain`: one of the [`awaited_followers`] serves as a leader
-/// too, or the group has split. It counts the leaders again instead of reading their recorded
-/// count, which a healthy group lacks. The evaluator skips the rest of an alert only after it has
-/// read some data.
+/// too, or the group has split.
+///
+/// The query begins by counting the leaders, although a rule records that count. The evaluator
+/// skips the rest of an alert only after it has read some data, and a healthy group lacks the
+/// recorded series.
 pub(super) fn split_brain() -> String {
     let nodes = node_labels();
     format!(
@@ -165,15 +170,15 @@ pub(super) fn split_brain() -> String {
     )
 }
 
-/// Returns the median of a histogram of operations, with the label `stage`, unless it has no
-/// values.
+/// Returns PromQL for the median of `histogram` over 15 s, with the label `stage` added. It has no
+/// result if the histogram has no values in that time.
 pub(super) fn typical(stage: &str, histogram: &str) -> String {
     let median = quantile_query("0.5", histogram, "15s");
     format!("label_replace(({median}) > 0, \"stage\", \"{stage}\", \"\", \"\")")
 }
 
-/// Returns the typical appends and applies that take several times as long as the mean of those of
-/// the node's peers.
+/// Returns PromQL for a node's median append or apply time, if that is noticeable and over
+/// [`PEER_RATIO`] times the mean of its peers' medians.
 pub(super) fn outlying_stages() -> String {
     let (nodes, own) = (node_labels(), "raft:stage_seconds:p50");
     format!(
@@ -183,12 +188,13 @@ pub(super) fn outlying_stages() -> String {
     )
 }
 
-/// PromQL for the [`outlying_stages`]. The first operand does not change the result. It has data in
-/// a healthy group, and the evaluator skips the rest of a rule only after it has read some data.
+/// PromQL for the append and apply times that are far above those of the peers, as recorded from
+/// [`outlying_stages`]. The first operand does not change the result. It is there because it has
+/// data in a healthy group, and the evaluator skips the rest of a rule only after reading some.
 const OUTLYING: &str = "(raft:stage_seconds:p50 and raft:outlying_stage_seconds:p50)";
 
-/// Returns the [`outlying_stages`] that are short enough to fit into a typical commit, which may
-/// therefore have waited for them.
+/// Returns PromQL for the unusually slow appends and applies ([`outlying_stages`]) that are still
+/// short enough to fit into a median commit. Only those can be what commits wait for.
 pub(super) fn stages_within_commits() -> String {
     let nodes = node_labels();
     format!(
@@ -197,8 +203,9 @@ pub(super) fn stages_within_commits() -> String {
     )
 }
 
-/// Returns the [`outlying_stages`] in which writes spend their time: as a stage on the leader, or
-/// because typical commits wait for this follower.
+/// Returns the condition of `RaftNodeSlowerThanPeers`: a node appends or applies much more slowly
+/// than its peers, and writes wait for that. Either the node leads and its writes spend much of
+/// their time in that stage, or it is a follower for which typical commits wait.
 pub(super) fn slower_than_peers() -> String {
     let stages =
         "rate(raft_write_stage_seconds_total{stage=~\"log_write|replication|apply\"}[15s])";

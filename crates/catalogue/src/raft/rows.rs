@@ -1,5 +1,5 @@
-//! The rows of Raft groups that share their series. The probe keeps them, and the listener reads
-//! them.
+//! A searchable table of the Raft groups that share their series, with one row for each replica.
+//! The Raft adapters keep the rows up to date, and the HTTP listener reads them.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -8,11 +8,11 @@ use tachometer_engine::adapter::attached_to_root;
 use tachometer_engine::naming::REMAINDER_VALUE;
 use tachometer_support::sync::Mutex;
 
-/// The label value that stands for all groups in a remainder, as in `group="(other)"`.
+/// The label value of the series that many groups share, as in `group="(other)"`.
 pub const OTHER_GROUPS: &str = REMAINDER_VALUE;
 
-/// The number of replicas with the same trouble that a node promotes. If fewer are promoted, no
-/// others have that trouble.
+/// How many replicas with the same trouble a node gives series of their own, as examples. If fewer
+/// have such series, no other replica of the node has that trouble.
 pub const EXAMPLES: usize = 3;
 
 /// The conditions that are not troubles. Groups can be counted and searched by these too.
@@ -82,7 +82,7 @@ pub struct Follower {
     pub silence: Duration,
 }
 
-/// Selects rows.
+/// A search for replicas, by the name of their group and by their condition.
 #[derive(Clone, Copy, Debug)]
 pub struct Search<'a> {
     /// A part of the group's name, which may be empty.
@@ -174,7 +174,8 @@ impl Directory {
         found
     }
 
-    /// Replaces the groups that the configuration pins in every table, present or future.
+    /// Sets the groups that the configuration pins, so that they always have series of their own.
+    /// This replaces the earlier list, and applies to every table, present or future.
     #[inline]
     pub fn set_pinned(&self, groups: &[String]) {
         *self.pinned.lock() = groups.into();

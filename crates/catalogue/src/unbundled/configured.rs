@@ -1,5 +1,5 @@
-//! The alerts of the operator's thresholds, which are the keys of `[alerts]`. Those for a host's
-//! usage have the names of the node bundle's alerts, and replace them.
+//! The alerts for the thresholds that the operator sets in the configuration's `[alerts]` section.
+//! A threshold for a host's usage replaces the node bundle's alert, and keeps its name.
 
 use super::Declaration;
 use crate::meaning::{Meaning, Role};

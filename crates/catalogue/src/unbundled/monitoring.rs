@@ -13,7 +13,7 @@ pub const BACKEND_UP: &str = "fleet_backend_up";
 /// Only the fleet's rules can read it.
 pub const BACKEND_BLIND: &str = "fleet_backend_blind";
 
-/// The page for [`BACKEND_UP`].
+/// The critical alert that fires when [`BACKEND_UP`] is 0.
 pub const FLEET_BACKEND_DOWN: Declaration = Declaration {
     meaning: Meaning::new("FleetBackendDown", Role::Separate),
     raised_by: "`tacho fleet` with a backend",
@@ -26,7 +26,7 @@ pub const FLEET_BACKEND_DOWN: Declaration = Declaration {
     action: "Check the server, and the fleet's URL and credentials for it. /health has the error.",
 };
 
-/// The page for [`BACKEND_BLIND`].
+/// The critical alert that fires when [`BACKEND_BLIND`] is 1.
 pub(super) const FLEET_BLIND: Declaration = Declaration {
     meaning: Meaning::new("FleetBlind", Role::Separate),
     raised_by: "`tacho fleet` with a backend",

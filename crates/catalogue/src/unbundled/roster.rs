@@ -51,7 +51,8 @@ pub const KNOWN_NODES: &str = "raft:node_known:timestamp_seconds";
 /// it reported.
 const VOTER: &str = "raft:node_known:voter";
 
-// The recorded series of the rules' intermediate steps. A healthy group of voters has none of them.
+// The names under which `rules` records its intermediate results. These series do not exist while
+// all replicas are healthy voters.
 const UNREGISTERED: &str = "raft:node_unregistered:info";
 const REMOVED: &str = "raft:node_removed:info";
 const BYSTANDER: &str = "raft:node_bystander:info";
@@ -65,7 +66,8 @@ const LINKS_ETCD: &str = "(etcd_server_proposals_committed_total == 0 unless raf
 /// Who scrapes the nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Scraper {
-    /// A server that has `up`, and may discover its targets and drop some of their series.
+    /// A server that reports its scrapes in `up`. It may discover its targets, and drop some of
+    /// their series.
     Prometheus,
     /// A fleet, whose operator lists the targets.
     Fleet,
@@ -111,8 +113,8 @@ pub fn rules(scraper: Scraper) -> Bundle {
         }
     };
 
-    // A process that exports only its worst groups is remembered by its remainder alone, because
-    // the selected groups come and go.
+    // If a process exports only its worst groups, remember just the series that sums up all the
+    // others (its remainder), because the selection of groups keeps changing.
     let remainder = "raft_commit_index{remainder!=\"\"}";
     let replicas = |series: &str| {
         format!("group by ({node}, {groups}) ({series} unless {target} {remainder} or {remainder})")
@@ -136,9 +138,9 @@ pub fn rules(scraper: Scraper) -> Bundle {
     let removed = format!(
         "{UNREGISTERED} or {earlier} and on ({group}) ({UNREGISTERED} unless on ({group}) {seen})"
     );
-    // Forget a node's old labels only if the same target has a new series that is already
-    // remembered, with a later time. A failed scrape can arrive between two rules, and must not
-    // make the node be forgotten.
+    // When a node's labels change, forget the old ones only if the same target has a new series
+    // that is already remembered, with a later time. A failed scrape can arrive between two rules,
+    // and must not make the node be forgotten.
     let relabelled = format!(
         "{earlier} > 0 unless {seen} and {earlier} < on (job, instance, {groups}) group_left () \
          max by (job, instance, {groups}) ({earlier} unless {KNOWN_NODES} offset 5m > 0) unless on ({node}) up == 0"
@@ -150,24 +152,26 @@ pub fn rules(scraper: Scraper) -> Bundle {
          unless max_over_time(etcd_server_proposals_committed_total[10m]) == 0) unless on () {earlier}"
     );
 
-    // Check `up` too, because samples with their own timestamps outlast a failed scrape. Start from
-    // the commit index, because only an adapter is sure to set `raft_running`. One of several
-    // groups may be stopped on purpose, so `started` below still counts a stopped replica that has
-    // had a term.
+    // Select the replicas that export series now. Check `up` too, because samples with their own
+    // timestamps outlast a failed scrape. Start from the commit index, because only an adapter is
+    // sure to set `raft_running`. One of several groups may be stopped on purpose, so `started`
+    // below still counts a stopped replica that has had a term.
     let exporting = format!("(raft_commit_index unless on ({node}) up == 0)");
-    // Bystanders keep their group from paging only while it is being formed, or if its voters were
+    // A running replica without a vote does not count as a survivor of its group once a voter is
+    // known. So it prevents the page only while the group is being formed, or if the voters were
     // never scraped.
     let uncounted = format!("{bystanders} and on ({group}) {VOTER} == 1");
     let counted = format!("{exporting} unless {BYSTANDER}");
-    // A node whose groups share their series, and that votes in none of them, counts as stopped
-    // while another node is. It cannot stand in for the voters.
+    // Select the stopped replicas. A node whose groups share their series, and that votes in none
+    // of them, also counts as stopped while another node is stopped. Otherwise it would hide that
+    // all voters are gone.
     let stopped = format!(
         "(raft_running == 0 and raft_member or raft_groups_shares == 0 and on ({group}) raft_running == 0)"
     );
     let running = format!("({counted} unless ({stopped}))");
     let started = format!("({counted} unless ({stopped} unless raft_current_term > 0))");
-    // Three or more dead targets that share a label without a role, with no live target beside
-    // them, are taken for a lost cluster.
+    // An unknown label may be what separates clusters. So three or more dead targets that agree in
+    // all labels except those of nodes count as a lost cluster, unless a live target agrees too.
     let labelled = format!(
         "count without ({nodes}) (up == 0 and {target} ({known} and on ({group}) {started})) > 2 \
          unless ignoring ({nodes}) up == 1"

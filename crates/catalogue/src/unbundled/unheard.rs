@@ -26,8 +26,8 @@ use tachometer_support::late::{MAX_RELAYED_AGE, MEMORY_SECONDS, RECENT, RESTART_
 
 const RAFT: &str = "raft";
 
-/// The ID of each other bundle that judges clients, and the series of which each of its nodes has
-/// one.
+/// The bundles other than Raft's that alert when clients are not served. Each entry has the
+/// bundle's ID, and selectors for the series that show that a node runs this service.
 const SERVICES: [(&str, &[&str]); 4] = [
     ("http", &["http_route_outcomes_total"]),
     ("canary", &[r#"canary_requests_total{canary!=""}"#]),
@@ -35,25 +35,26 @@ const SERVICES: [(&str, &[&str]); 4] = [
     ("event_store_control_plane", &["allsource_control_plane_http_requests_total"]),
 ];
 
-/// The state of each node, according to the times of its samples.
+/// The recorded series that says whether each node's samples arrive in time to be judged: 2 if they
+/// do, 1 if not, 0 if no alert is needed, and -1 if the node has left.
 const SAMPLED: &str = "service:node_sampled:state";
-/// The [`SAMPLED`] states, except that a node is not heard if a Pushgateway only repeats its
-/// values.
+/// Like [`SAMPLED`], but at most 1 (no recent samples) for a node whose old values a Pushgateway
+/// only repeats.
 const FRESH: &str = "service:node_fresh:state";
-/// The [`FRESH`] states, except that a lost Raft node is unheard only for Raft, and not for its
-/// other services.
+/// Like [`FRESH`], but 0 (no alert needed) for the other services of a lost Raft node, so that only
+/// Raft's rules report the loss.
 const STATE: &str = "service:node_heard:state";
-/// The recorded series that is 1 if all targets of a cluster are up. It is a rule of its own
-/// because, in a rule that also read a recorded series, a fleet's mirror would provide `up` only
-/// for Raft nodes.
+/// The recorded series that is 1 if all targets of a cluster are up. It needs a rule of its own. A
+/// fleet evaluates a rule that also reads a recorded series on its local copy of the server's data,
+/// and that copy has `up` only for Raft nodes.
 const ALL_UP: &str = "service:targets_up:min";
-/// The last time at which a service was seen to be unheard, or 0. It outlasts the series of the
-/// nodes.
+/// The recorded series with the last time at which no node of a service had recent samples, or 0.
+/// It outlasts the series of the nodes.
 const UNHEARD: &str = "service:unheard:timestamp_seconds";
 /// The last time at which all nodes of a service were seen to have left, or 0.
 const GONE: &str = "service:gone:timestamp_seconds";
 
-/// How long a node has a state after its series have ended.
+/// For how many minutes these rules still track a node after its series have ended.
 const RECENT_MINUTES: u64 = RECENT.as_secs() / 60;
 /// How long a service may have no node while it is deployed again.
 const REDEPLOYMENT: Duration = Duration::from_secs(300);
@@ -64,7 +65,7 @@ const KEEP_FIRING: Duration = Duration::from_secs(45);
 
 const RAISED_BY: &str = "`tacho fleet` with a backend, and the generated `unheard.yml`";
 
-/// The page for a service whose highest state is 1, so that none of its nodes is heard.
+/// The page for a service none of whose nodes has enough recent samples to be judged.
 pub(super) const SERVICE_UNHEARD: Declaration = Declaration {
     meaning: Meaning::new("ServiceUnheard", Role::Cluster),
     raised_by: RAISED_BY,
@@ -79,7 +80,7 @@ pub(super) const SERVICE_UNHEARD: Declaration = Declaration {
              this alert for 25 hours.",
 };
 
-/// The warning for a single node that is not heard.
+/// The warning for a single node that has too few recent samples to be judged.
 pub(super) const SERVICE_DATA_STALE: Declaration = Declaration {
     meaning: Meaning::new("ServiceDataStale", Role::Cluster),
     raised_by: RAISED_BY,
@@ -128,8 +129,9 @@ pub fn rules(bundles: &[Bundle]) -> Option<Bundle> {
         series = series.step(&name, states);
         labelled.push(format!(r#"label_replace({name}, "bundle", "{id}", "", "")"#));
     }
-    // Clear the state once all targets are up again, because they have no series of a route until
-    // its first request. The ranges let the state survive a restart of the server.
+    // Remember when a service last lacked recent samples. Reset that to 0 once all targets are up
+    // again, because a restarted node has no series of a route until its first request. The ranges
+    // let the memory survive a restart of the server.
     let unheard = format!(
         "time() * (max by ({cluster}, bundle) ({STATE}) == bool 1) \
          or 0 * ({UNHEARD} > 0) and on ({cluster}) {ALL_UP} == 1 \
@@ -155,9 +157,9 @@ pub fn rules(bundles: &[Bundle]) -> Option<Bundle> {
     Some(Bundle::new(("Unheard", "Unheard", ""), ("", "", &[]), vec![series]))
 }
 
-/// Returns PromQL for the states of Raft nodes. Nodes that are scraped or have left need no alert
-/// here, because `raft_targets.yml` watches them. The query avoids `time`, so that a late cluster
-/// is heard if a fleet's mirror makes up for its delay.
+/// Returns PromQL for the [`SAMPLED`] state of each Raft node. Nodes that are scraped or have left
+/// need no alert here, because `raft_targets.yml` watches them. The query avoids `time()`, so that
+/// late samples still count if a fleet's local copy of them makes up for their delay.
 #[inline]
 fn raft_states(nodes: &str) -> String {
     let index = "raft_commit_index";
@@ -167,7 +169,7 @@ fn raft_states(nodes: &str) -> String {
     )
 }
 
-/// Returns the states of the nodes of one of the [`SERVICES`].
+/// Returns PromQL for the [`SAMPLED`] state of each node of one of the [`SERVICES`].
 #[inline]
 fn service_states(selectors: &[&str], nodes: &str) -> String {
     let (mut heard, mut recent) = (Vec::new(), Vec::new());
@@ -185,8 +187,8 @@ fn service_states(selectors: &[&str], nodes: &str) -> String {
     )
 }
 
-/// Returns the expression of [`FRESH`]. If several Pushgateway groups could belong to a node, it is
-/// unheard only if all of them are dead.
+/// Returns the expression of [`FRESH`]. If several Pushgateway groups could belong to a node, its
+/// values count as old only if none of those groups is pushed any more.
 #[inline]
 fn fresh_states(cluster: &str) -> String {
     let limit = MAX_RELAYED_AGE.as_secs();
@@ -195,8 +197,9 @@ fn fresh_states(cluster: &str) -> String {
     format!("{repeated} or {SAMPLED}")
 }
 
-/// Returns [`STATE`]. A lost Raft node is judged with its cluster, even if it alone had a route or
-/// a canary. The range allows for a server whose results lag behind those of the mirror.
+/// Returns the expression of [`STATE`]. A lost Raft node raises no alert for its other services,
+/// even if it alone had a route or a canary: Raft's rules judge it with its cluster. The range of
+/// two minutes allows for a server whose results lag behind those of a fleet's local copy.
 #[inline]
 fn states_deferring_to_raft() -> String {
     format!(

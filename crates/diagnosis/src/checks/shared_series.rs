@@ -1,9 +1,9 @@
 //! Completes the findings about groups that share their series.
 //!
-//! Each node has one *remainder*, which counts all of its replicas by condition, and a few
-//! *promoted* replicas with full series. Nodes may promote different groups. A remainder therefore
-//! stands in for a peer that has no series of a group. If one promoted group does not show the
-//! cause, it is taken from another.
+//! Such a node exports one set of series for all of its groups, the *remainder*, which counts its
+//! replicas by condition. Only a few replicas are *promoted* to series of their own, and nodes may
+//! promote different groups. So if a peer has no series of a group, its remainder is read instead.
+//! If one promoted group does not show the cause, the cause is taken from another.
 
 use super::symptom::Symptom;
 use crate::evidence::{Counts, Evidence, Replica};
@@ -14,18 +14,19 @@ use std::collections::{BTreeSet, HashMap};
 use tachometer_catalogue::raft::rows::EXAMPLES;
 use tachometer_support::sort;
 
-/// A symptom with its explanation.
+/// A symptom, the replica that shows it, and the finding that explains it.
 pub(crate) struct Case<'a> {
     origin: Option<&'a Replica>,
     symptom: Symptom<'a>,
     pub finding: Finding,
-    /// Whether the symptom's own group shows the fault in `finding`. It does not if it shows
-    /// another fault of the same node, or one that has passed.
+    /// Whether the symptom's group counts among those that `finding` affects. It does not if the
+    /// group shows another fault of the same node, or only the effects of one that has passed.
     is_affected: bool,
 }
 
 impl<'a> Case<'a> {
-    /// `own` is the finding of the symptom's group, which was merged into the one that is `shown`.
+    /// Creates a case for a `symptom` of the replica `origin`. `own` is what was found in that
+    /// replica's group alone. `shown` is the result of merging it with other groups' findings.
     pub fn new(
         origin: Option<&'a Replica>,
         symptom: Symptom<'a>,
@@ -44,8 +45,9 @@ impl<'a> Case<'a> {
     }
 }
 
-/// Gives the `cases` that lack series of their own the findings of other cases, and sets the groups
-/// that each finding affects. `shown` has the merged findings.
+/// Completes the findings of `cases`, if some groups share their series. A case that lacks the
+/// series to show its cause takes a finding from other groups. Each finding is then told which
+/// groups it affects. `shown` has the findings of all groups, merged by node or cluster.
 pub(crate) fn complete(
     evidence: &Evidence,
     shown: &HashMap<Subject, Finding>,
@@ -77,8 +79,9 @@ pub(crate) fn complete(
     }
 }
 
-/// Returns the fault of the network that other groups show, for a replica that has lost touch with
-/// peers that have no series.
+/// Returns a network fault, found in other groups, that explains why the replica of `case` has lost
+/// its quorum or a peer. It applies only if the cause is still unknown, and some of the replica's
+/// peers export no series for its group.
 fn by_other_groups<'a>(
     evidence: &Evidence,
     shown: &'a HashMap<Subject, Finding>,
@@ -94,8 +97,9 @@ fn by_other_groups<'a>(
     own.filter(|finding| finding.cause == NETWORK).or(of_links)
 }
 
-/// Returns the finding for a symptom of a remainder: the one that most promoted replicas with that
-/// symptom have, if possible on the same node.
+/// Explains a symptom in the series that all groups of a node share. Those series do not show a
+/// cause, so this returns the most common finding among the node's replicas that have their own
+/// series and the same symptom. Without any, an unknown cause falls back to the node's own fault.
 fn by_examples<'a>(
     evidence: &Evidence,
     shown: &'a HashMap<Subject, Finding>,
@@ -112,8 +116,7 @@ fn by_examples<'a>(
     {
         return None;
     }
-    // An alert about clients covers all nodes, so a promoted replica on any node can be its
-    // example.
+    // An alert about clients covers all nodes, so a replica on any node can explain it.
     let is_shared = case.symptom == Symptom::Clients;
     let mut examples = Vec::new();
     for other in all.iter().filter(|other| other.symptom == case.symptom) {
@@ -130,7 +133,8 @@ fn by_examples<'a>(
     common.or(own.filter(|_| !is_shared && case.finding.cause == UNKNOWN))
 }
 
-/// Returns the groups that the common finding of `cases` affects.
+/// Returns the names of the groups that a fault affects, or a lower bound of their number, if
+/// either is known. All `cases` must be about that one fault.
 fn extent(evidence: &Evidence, cases: &[&Case<'_>]) -> Option<Extent> {
     let finding = &cases.first()?.finding;
     let cases = cases.iter().filter(|case| case.is_affected);
@@ -153,15 +157,16 @@ fn extent(evidence: &Evidence, cases: &[&Case<'_>]) -> Option<Extent> {
     } else if count == names.len() && count < EXAMPLES {
         Some(Extent::Named(names.into_iter().map(str::to_owned).collect()))
     } else if (counted as usize) < count {
-        // The promoted groups are only examples, so their number says nothing about the extent.
+        // The nodes' counts do not confirm this number. A node gives only a few affected groups
+        // their own series, so any number of others may be affected too.
         None
     } else {
         Some(Extent::AtLeast(count))
     }
 }
 
-/// Returns the least number of groups in which `node` has the fault of `finding`, or `None` if
-/// many of them may be missing from the counts.
+/// Returns a lower bound of the number of groups in which `node` has the fault of `finding`.
+/// Returns `None` if the nodes' counts of their groups may miss many of them.
 fn groups_of(evidence: &Evidence, finding: &Finding, node: &Node) -> Option<f64> {
     let own = |conditions: &[&str]| {
         let remainder = evidence.remainder(&finding.cluster, &node.id);
@@ -178,7 +183,8 @@ fn groups_of(evidence: &Evidence, finding: &Finding, node: &Node) -> Option<f64>
     }
     let leaders = evidence.remainders(&finding.cluster);
     let awaited: f64 = leaders.iter().filter_map(|(_, it)| it.awaiting.get(&node.id)).sum();
-    // In a group without a quorum, no leader counts the node as missing. Only the node itself could.
+    // A group without a quorum has no leader to count `node` as silent. Such groups show only in
+    // the node's own `no_quorum` count, so the total is unknown if that is missing or 0.
     let lacks_leaders = leaders.iter().any(|(_, it)| it.most(&["no_quorum"]) >= EXAMPLES as f64);
     let counted = own(&["no_quorum"]);
     (counted > 0.0 || !lacks_leaders).then(|| awaited.max(counted))

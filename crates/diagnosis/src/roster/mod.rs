@@ -1,4 +1,5 @@
-//! Who should be there? The clusters, groups and nodes, for the rules, the fleet and the diagnosis.
+//! The roster: the clusters, groups and nodes that are expected to exist. The alert rules, the
+//! fleet and the diagnosis all use it.
 //!
 //! [`roles`] says which labels tell clusters, groups and nodes apart. The operator can configure
 //! the roles, and [`inference`] finds the others. [`absent`] expects a node until there is evidence
@@ -20,18 +21,20 @@ use tachometer_catalogue::labels::{GROUP_LABELS, REPLICA_LABELS};
 use tachometer_query::{Labels, QueryError, is_label_name};
 use tachometer_support::sort;
 
-/// A query for the [`Relays`]. It uses series that only a relay has about other processes.
-/// `exported_instance` alone proves nothing, since any process may set its own `instance` label.
+/// A query for the scrape targets that relay other processes' series (see [`Relays`]). It reads
+/// series that only a relay has about other processes. The label `exported_instance` alone proves
+/// nothing, because it also appears when a process sets its own `instance` label.
 pub(crate) const RELAYS: &str = "group by (instance) (up{exported_instance!=\"\"} \
                                  or fleet_target_age_seconds{exported_instance!=\"\"})";
 
 #[derive(Debug, Default)]
 pub(crate) struct Roster {
     pub roles: Roles,
-    /// A sentence that names the labels whose role cannot be inferred, and the setting that decides
-    /// it.
+    /// A sentence for the operator, if it cannot be inferred what some labels separate. It names
+    /// those labels, and the setting that decides it.
     pub ambiguity: Option<String>,
-    /// Whether a change of a membership could change the roles.
+    /// Whether `roles` could change with the groups' lists of members, so that the roster must be
+    /// recomputed regularly even if the replicas stay the same.
     pub needs_memberships: bool,
     /// The names of the labels that identify a cluster.
     pub cluster_labels: Vec<String>,
@@ -39,7 +42,7 @@ pub(crate) struct Roster {
     pub identities: Vec<Labels>,
     /// One of the `identities` for each process and Raft ID.
     pub processes: Vec<Labels>,
-    /// The last identities of the replicas that should be there, and are not.
+    /// The last labels of `raft_node_info` of each replica that is expected, but has no series now.
     pub absent: Vec<Labels>,
     /// The values of `cluster_labels` in each cluster.
     clusters: HashSet<Vec<String>>,
@@ -49,8 +52,8 @@ pub(crate) struct Roster {
     pub group_labels: Vec<String>,
     /// The processes that have several replicas of one group.
     shared_processes: HashSet<String>,
-    /// The label that divides the groups most finely, and its number of values. All series of a
-    /// group have the same value.
+    /// The name of the group label with the most distinct values, and their number. All series of a
+    /// group have the same value, so a query can use the label to select only some groups.
     pub dividing_label: Option<(String, usize)>,
 }
 
@@ -63,8 +66,9 @@ pub(crate) fn values<'a, T: From<&'a str>>(
 }
 
 impl Roster {
-    /// Returns the roster that follows this one. `identities` have the labels of the current
-    /// `raft_node_info`, and `absent` those of the replicas that should be there too.
+    /// Returns an updated roster, which keeps what `self` has inferred about labels. `given` has
+    /// the operator's settings. `identities` has the labels of each current `raft_node_info`, and
+    /// `absent` those of the replicas that are expected but have no series.
     pub fn next(
         &self,
         given: &Roles,
@@ -110,14 +114,15 @@ impl Roster {
         Naming::new(self, self.varying_labels())
     }
 
-    /// Whether a visible replica may be in `cluster`. Without any labels, that may be any cluster.
+    /// Whether some visible replica may belong to the cluster whose label values are `cluster`. If
+    /// all of those values are empty, any cluster matches.
     pub fn may_have_replicas(&self, cluster: &[String]) -> bool {
         let is_unlabelled = cluster.iter().all(String::is_empty);
         self.clusters.contains(cluster) || (is_unlabelled && !self.clusters.is_empty())
     }
 
-    /// Identifies a node across groups: by its cluster and process, and its ID if those do not
-    /// suffice.
+    /// Returns a key that is the same for a node in all of its groups: its cluster and `instance`.
+    /// The Raft `id` is added if `instance` is empty, or runs several replicas of one group.
     pub fn node_key(&self, cluster: &[String], id: &str, instance: &str) -> Vec<String> {
         let needs_id = instance.is_empty() || self.shared_processes.contains(instance);
         let own = [instance].into_iter().chain(needs_id.then_some(id));
@@ -142,8 +147,8 @@ impl Roster {
                 .all(|labels| seen.insert((values::<&str>(labels, names), id_of(labels))))
         };
         let mut group_labels = Some(own).filter(has_unique_ids).unwrap_or(local);
-        // Add the usual labels of clusters and groups that no visible replica has. An absent one
-        // may.
+        // Also add the standard labels of clusters and groups that no visible replica has, because
+        // a replica that is down may have them.
         let usual = cluster_labels.iter().map(String::as_str).chain(GROUP_LABELS);
         group_labels.extend(usual.filter(|name| !replica_labels.contains(name)));
 

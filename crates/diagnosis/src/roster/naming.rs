@@ -1,4 +1,5 @@
-//! The name of a group, as every screen shows it.
+//! Derives a Raft group's display name from its labels, so that all dashboards and commands show
+//! the same name.
 
 use super::Roster;
 use super::roles::Roles;
@@ -25,13 +26,14 @@ const ALERT_LABELS: [&str; 12] = [
     "validator",
 ];
 
-/// Names the group of a series or an alert, by the labels whose role is a group.
+/// Names the Raft group that a series or an alert belongs to. The name consists of the labels that
+/// tell the groups of one cluster apart.
 #[derive(Clone, Debug)]
 pub struct Naming {
     roles: Roles,
     /// The labels that separate clusters.
     clusters: Vec<String>,
-    /// The labels in which replicas differ, or `None` if no replica has reported its identity.
+    /// The labels in which replicas differ, or `None` if no `raft_node_info` has been seen.
     varying: Option<BTreeSet<String>>,
 }
 
@@ -42,7 +44,8 @@ impl Default for Naming {
 }
 
 impl Naming {
-    /// `varying` has the labels in which the replicas of `roster`, or earlier ones, differ.
+    /// Creates the naming for the groups of `roster`. `varying` has the names of the labels whose
+    /// values differ between its replicas, or did so between earlier ones.
     pub(crate) fn new(roster: &Roster, varying: BTreeSet<String>) -> Naming {
         let is_known = !(roster.identities.is_empty() && varying.is_empty());
         let roles = roster.roles.clone();
@@ -55,11 +58,13 @@ impl Naming {
         names.filter(|name| !self.has_other_role(name)).collect()
     }
 
-    /// Returns a name such as `orders/7`, if the only such label is `group`, or else one such as
-    /// `topic=orders, partition=7`. A remainder is no group, and has no name.
+    /// Returns the name of the group that has these `labels`. That is a value such as `orders/7` if
+    /// only `group` tells groups apart, and otherwise a list such as `topic=orders, partition=7`.
+    /// Returns `None` without such labels, and for the series that many groups share, `(other)`.
     pub fn group_of(&self, labels: &Labels) -> Option<String> {
-        // A shard or a partition is usually a part of something. Without identities, only the other
-        // labels of a built-in alert say of what.
+        // `partition=7` alone is ambiguous if each topic has such a partition. Without any
+        // `raft_node_info`, the label that completes the name is unknown. For a built-in alert,
+        // then use every label that does not describe the alert itself, its node or its cluster.
         let is_part = self.varying.is_none()
             && labels.get("group").is_none()
             && GROUP_LABELS.iter().any(|name| labels.get(name).is_some())
