@@ -348,7 +348,7 @@ struct Families;
 #[doc = include_str!("../docs/timing.md")]
 struct Timers;
 
-#[cfg(all(doctest, feature = "metrics"))]
+#[cfg(all(doctest, feature = "derive", feature = "http", feature = "metrics"))]
 #[doc = include_str!("../docs/coming-from.md")]
 struct Migration;
 
