@@ -60,6 +60,31 @@ fn assert_tutorial_is_served(listener: &tachometer::Listener) {
     }
 }
 
+/// Makes each port in the guide a test of `tacho`, which compares it with the original crate.
+#[test]
+fn the_guides_ports_are_tests() {
+    let page = read(Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/coming-from.md"));
+    for library in ["`prometheus`", "`prometheus-client`", "vise", "`metrics`"] {
+        let (_, section) = page.split_once(&format!("\n## From {library}\n")).expect(library);
+        let (_, code) = rust_blocks(section).next().expect(library);
+        let name = library.trim_matches('`').replace('-', "_");
+        let header = "//! Generated from docs/coming-from.md by `the_guides_ports_are_tests`.\n";
+        let mut program = [header, code].join("\n");
+        let check = format!("    super::assert_same_series(&super::{name}_scrape(), &_listener);");
+        for (old, new) in [
+            ("fn main", "#[test]\nfn main"),
+            (":9464", ":0"),
+            (".start()", ".own_metrics(false).start()"),
+            ("    Ok(())", &format!("{check}\n    Ok(())")),
+        ] {
+            assert_eq!(program.matches(old).count(), 1, "{old} in the port from {library}");
+            program = program.replace(old, new);
+        }
+        let path = format!("tacho/tests/it/coming_from/from_{name}.rs");
+        test_support::generated::assert_up_to_date(&path, &program);
+    }
+}
+
 #[test]
 fn each_introduction_has_the_same_table_of_types() {
     let table_in = |file: &str| {

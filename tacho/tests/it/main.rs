@@ -3,6 +3,7 @@
 mod benchmark_script;
 mod browser;
 mod cluster;
+mod coming_from;
 mod command;
 mod common;
 mod compare;
