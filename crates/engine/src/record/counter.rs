@@ -65,11 +65,12 @@ pub(crate) fn advance(slot: u32, guard: Option<&SlotGuard>, total: u64) {
     let mut count = read::current_total(slot);
     if total <= count {
         // A total that another thread has just overtaken is only a little lower.
-        if total < count / 2 {
+        if total < count - count / 10 {
+            let name = guard.map_or("of a `static`", |guard| &guard.definition().name);
             let message = format_args!(
-                "`advance_to({total})` left a counter at {count}; if the source of the total has \
-                 reset, the counter stands still until the total exceeds that again; add the \
-                 differences between the totals instead"
+                "`advance_to({total})` left the counter {name:?} at {count}; if the source of the \
+                 total has reset, the counter stands still until the total exceeds that again; add \
+                 the differences between the totals instead"
             );
             warn_once(&WARNED_OF_RESET, message);
         }

@@ -75,7 +75,8 @@ macro_rules! counter_methods {
         /// call it, they must do so outside any [group](crate::group).
         ///
         /// It cannot follow a total that resets, or several totals in a family's overflow series.
-        /// Each of those logs a warning, once in the process.
+        /// A total that is over a tenth too low logs a warning, once in the process, and so does
+        /// one for an overflow series.
         #[inline]
         #[doc(alias = "absolute")]
         pub fn advance_to($($by)? self, total: u64) {
@@ -247,7 +248,7 @@ macro_rules! duration_methods {
         /// Starts a timer that records its duration when it is stopped or dropped.
         ///
         /// A lookup creates its series now, and can be held across an `await`. If the application
-        /// removes the series before the timer stops, nothing is recorded.
+        /// removes the series before the timer stops, and does not use it again, nothing is recorded.
         #[inline(always)]
         #[doc(alias = "start_timer")]
         pub fn start($($by)? self) -> $timer {

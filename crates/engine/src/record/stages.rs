@@ -116,7 +116,9 @@ impl<S: LabelEnum> Stages<S> {
             .target()
             .with_series(IfMissing::Skip, |place, guard| (place.slot, guard.cloned()));
         let Some((slot, guard)) = series else {
-            return invalid("the total was rejected; call its `register` to see why".to_owned());
+            return invalid(
+                "the total was rejected; call its `register_now` to see why".to_owned(),
+            );
         };
         let histogram = match &total.0 {
             TimingStorage::Nanoseconds(histogram) => Some(histogram.raw()),

@@ -86,10 +86,10 @@ impl Timing {
     /// # Errors
     /// See [`MetricBuilder::timing`].
     #[inline]
-    pub fn register(&self) -> Result<(), Error> {
+    pub fn register_now(&self) -> Result<(), Error> {
         match &self.0 {
             TimingStorage::Nanoseconds(histogram) => histogram.register(),
-            TimingStorage::Exact(histogram) => histogram.register(),
+            TimingStorage::Exact(histogram) => histogram.register_now(),
         }
     }
 

@@ -208,6 +208,8 @@ struct MemberState {
     idle: IdleState,
     /// Whether a handle to the series was ever created.
     had_handle: bool,
+    /// Whether the series is a gauge that a lookup has changed. Its value then outlasts its handles.
+    was_changed_by_lookup: bool,
     /// Whether the series is removed when its last handle is dropped.
     is_owned_by_handles: bool,
     /// Set by [`DynamicFamily::forget`]. The series is then removed as soon as it has no handle and

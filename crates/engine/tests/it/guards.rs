@@ -54,6 +54,20 @@ fn a_gauge_that_has_had_a_guard_expires_only_at_zero() {
 }
 
 #[test]
+fn a_gauge_that_a_lookup_has_changed_outlasts_its_handles() {
+    let fixture = Fixture::new();
+    let open: FamilyOf<IntGauge, &str> = fixture.expiring("open").family_of().unwrap();
+    drop(open.handle("handle first").track(1));
+    open.at("handle first").inc();
+    open.at("lookup first").inc();
+    fixture.engine.refresh();
+    assert_eq!(open.handle("lookup first").value(), 1);
+    open.handle("only a handle").set(1);
+    assert_eq!(fixture.expire_idle(), 2);
+    assert_eq!([open.at("handle first").value(), open.at("lookup first").value()], [1, 1]);
+}
+
+#[test]
 fn guards_and_owned_timers_keep_their_series_until_they_end() {
     // A thread cannot count the references to so many series by itself.
     const KEYS: usize = 600;
@@ -143,8 +157,8 @@ fn a_counter_says_what_it_cannot_follow_or_add() {
         let reads = registry.counter("reads_total", "Reads.").unwrap();
         reads.advance_to(100);
         reads.advance_to(99);
-        reads.advance_to(3);
-        reads.advance_to(4);
+        reads.advance_to(60);
+        reads.advance_to(70);
         reads.inc_by(-1);
         assert_eq!(reads.value(), 100);
 
@@ -155,12 +169,15 @@ fn a_counter_says_what_it_cannot_follow_or_add() {
         }
     });
     let Some(stderr) = stderr else { return };
-    let expected =
-        ["`advance_to(3)` left a counter at 100", "ignored -1", "\"by_disk_total\" is full"];
+    let expected = [
+        "`advance_to(60)` left the counter \"reads_total\" at 100",
+        "ignored -1",
+        "\"by_disk_total\" is full",
+    ];
     for message in expected {
         assert_eq!(stderr.matches(message).count(), 1, "{stderr}");
     }
-    assert_eq!(stderr.matches("left a counter").count(), 1, "{stderr}");
+    assert_eq!(stderr.matches("left the counter").count(), 1, "{stderr}");
 }
 
 #[test]

@@ -213,7 +213,6 @@ macro_rules! everywhere {
 
                 static FIXED: $type = $static;
                 check!(engine, "fixed_seconds", $kind, FIXED, stays: true);
-                FIXED.register().unwrap();
 
                 let register: fn(tachometer::MetricBuilder<'_>) -> Result<$type, _> = $handle;
                 let handle = register(registry.metric("handle_seconds", "A handle.")).unwrap();
@@ -223,7 +222,7 @@ macro_rules! everywhere {
                     FamilyOf::new("by_key_seconds", "By key.").keys(&["key", "number"])
                         $(.buckets(Buckets::Fixed($buckets)))?;
                 check!(engine, "by_key_seconds", $kind, BY_KEY.at(("a", 1)), stays: false);
-                BY_KEY.register().unwrap();
+                BY_KEY.register_now().unwrap();
 
                 // The label is hashed, so only its lookup has its text.
                 let metric = registry.metric("hashed_seconds", "Hashed.").keys(["key"]);
@@ -338,6 +337,33 @@ fn histograms() {
 }
 
 #[test]
+fn no_method_hides_the_register_of_a_bundles_field() {
+    use tachometer::BundleField as _;
+    let registry = Registry::new();
+    let metric = |name| registry.metric(name, "A field.");
+    Timing::register(metric("a_seconds")).unwrap().register_now().unwrap();
+    IntGauge::register(metric("b")).unwrap().register_now().unwrap();
+    IntHistogram::register(metric("c")).unwrap().register_now().unwrap();
+    FloatCounter::register(metric("d")).unwrap().register_now().unwrap();
+    FloatHistogram::register(metric("e")).unwrap().register_now().unwrap();
+    FamilyOf::<Counter, Only>::register(metric("f")).unwrap().register_now().unwrap();
+    assert_eq!(manual_engine(&registry).refresh().len(), 6);
+}
+
+#[test]
+fn a_lookup_in_an_unregistered_family_reads_nothing_of_the_next_metric_of_its_name() {
+    let registry = Registry::new();
+    let metric = || registry.metric("a_total", "By key.").keys(["key"]);
+    let old: FamilyOf<Counter, char> = metric().family_of().unwrap();
+    old.unregister();
+    let new: FamilyOf<FloatCounter, char> = metric().family_of().unwrap();
+    new.at('a').add(1.5);
+    assert_eq!(old.at('a').value(), 0);
+    assert!(!old.remove('a'));
+    assert_eq!(new.at('a').value(), 1.5);
+}
+
+#[test]
 fn reading_through_a_lookup_creates_no_series() {
     let registry = Registry::new();
     let metric = |name| registry.metric(name, "By key.").keys(["key"]);
@@ -410,8 +436,8 @@ fn a_rejected_static_of_floats_counts_its_updates_and_writes_no_other_series() {
         static UNNAMED: FamilyOf<Timing, u8> =
             FamilyOf::new("unnamed", "No keys.").buckets(Buckets::Fixed(BOUNDS));
         static SUMS: FamilyOf<FloatCounter, u8> = FamilyOf::new("sums", "No keys.");
-        assert!(SPENT.register().is_err() && UNSORTED.register().is_err());
-        assert!(UNNAMED.register().is_err() && SUMS.register().is_err());
+        assert!(SPENT.register_now().is_err() && UNSORTED.register_now().is_err());
+        assert!(UNNAMED.register_now().is_err() && SUMS.register_now().is_err());
 
         let mut neighbours = Vec::new();
         for round in 0..2 {

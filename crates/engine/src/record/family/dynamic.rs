@@ -86,6 +86,15 @@ impl<M: Metric, const N: usize> Family<M, N> {
         }
     }
 
+    /// Registers a `static` family immediately.
+    ///
+    /// # Errors
+    /// Returns an error if the name is invalid, or is already registered with a different
+    /// definition or with labels of other types.
+    pub fn register(&self) -> Result<(), Error> {
+        self.inner.register()
+    }
+
     family_methods!([&str; N], LabelSet::new);
 }
 

@@ -231,15 +231,6 @@ impl<K: AsRef<[&'static str]>> LazyFamily<K> {
 /// label values of the type `$values`, which the function `$key` turns into a [`Key`].
 macro_rules! family_methods {
     ($values:ty, $key:expr) => {
-        /// Registers a `static` family immediately.
-        ///
-        /// # Errors
-        /// Returns an error if the name is invalid, or is already registered with a different
-        /// definition or with labels of other types.
-        pub fn register(&self) -> Result<(), $crate::Error> {
-            self.inner.register()
-        }
-
         /// Returns an owned handle to the series with the label values `values`, which saves the
         /// lookup. The series does not expire while a handle exists.
         ///
@@ -368,9 +359,9 @@ macro_rules! family_methods {
         /// because any other value means that the series is still in use.
         ///
         /// The value of a [`Gauge`](crate::Gauge) stays valid without updates. A gauge series
-        /// therefore expires only after a [handle](Self::handle) to it has been created and
-        /// dropped, or after a call to [`forget`](Self::forget). One that has had a
-        /// [guard](crate::GaugeGuard) also expires when its value is zero.
+        /// therefore expires only if it was changed through [handles](Self::handle) alone and they
+        /// have been dropped, or after a call to [`forget`](Self::forget). One for which a lookup
+        /// has made a [guard](crate::GaugeGuard) also expires when its value is zero.
         ///
         /// Has no effect on a registered family, whose next use then logs a warning.
         #[track_caller]

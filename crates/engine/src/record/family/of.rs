@@ -161,6 +161,15 @@ impl<M: Element, L: Labels> FamilyOf<M, L> {
         LookupOf(Search::new(self.inner.table_for_update(), Values::new(labels)))
     }
 
+    /// Registers a `static` family immediately.
+    ///
+    /// # Errors
+    /// Returns an error if the name is invalid, or is already registered with a different
+    /// definition or with labels of other types.
+    pub fn register_now(&self) -> Result<(), Error> {
+        self.inner.register()
+    }
+
     family_methods!(L::Values<'_>, Values::<L, _>::new);
 }
 

@@ -167,7 +167,7 @@ impl<M: Element, K: Key> Target for Search<'_, M, K> {
         if_missing: IfMissing,
         f: impl FnOnce(Place, Option<&SlotGuard>) -> T,
     ) -> Option<T> {
-        let family = &self.table?.family;
+        let family = &self.table.filter(|table| !table.family.has_ended())?.family;
         let guard = self.key.with_format(|hash, values, format| match if_missing {
             IfMissing::Create => Some(family.acquire_slowly(hash, values, format, Purpose::Update)),
             IfMissing::Skip => family.peek(hash, values, format),

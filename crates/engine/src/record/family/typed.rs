@@ -58,6 +58,15 @@ impl<M: Metric, L: TypedLabels> TypedFamily<M, L> {
         L::lookup::<M>(Target(self.inner.table_for_update()), values)
     }
 
+    /// Registers a `static` family immediately.
+    ///
+    /// # Errors
+    /// Returns an error if the name is invalid, or is already registered with a different
+    /// definition or with labels of other types.
+    pub fn register(&self) -> Result<(), crate::Error> {
+        self.inner.register()
+    }
+
     family_methods!(L::Values<'_>, L::key);
 }
 

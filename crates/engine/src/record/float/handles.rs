@@ -18,7 +18,7 @@ macro_rules! float_handle {
         /// Returns an error if the name or the bounds are invalid, or the name is already
         /// registered with a different definition.
         #[inline]
-        pub fn register(&self) -> Result<(), Error> {
+        pub fn register_now(&self) -> Result<(), Error> {
             self.0.register()
         }
 

@@ -85,6 +85,7 @@ impl DynamicFamily {
         purpose: Purpose,
     ) -> SlotGuard {
         if values.len() != self.config.label_names.len()
+            && !self.is_rejected
             && let Some(_busy) = Busy::begin()
         {
             self.log_label_count(values);

@@ -22,15 +22,20 @@ impl DynamicFamily {
         if let Some(member) = self.get(&Access::enter(), hash, values) {
             return member.registration.upgrade().map(SlotGuard::new);
         }
-        let texts = format.filter(|_| self.has_digests())?();
-        // A thread that is inside the engine cannot take the registry's lock.
+        let format = format.filter(|_| self.has_digests())?;
+        // A thread that is inside the engine can neither allocate the texts nor take the lock.
         let _busy = Busy::begin()?;
+        let texts = format();
         self.scope.registry()?.with_tables(|tables| self.series_with(tables, &texts)?.acquire())
     }
 
     /// Returns the series whose own labels have the values `texts`.
     #[inline]
     fn series_with<'t>(&self, tables: &'t mut Tables, texts: &[String]) -> Option<&'t Series> {
+        // The name of a family that has ended can belong to a metric of another kind.
+        if self.has_ended() {
+            return None;
+        }
         let own_labels = tables.interner.intern_pairs(&self.own_labels(texts));
         let labels = SeriesLabels::new(&self.constant_labels, &own_labels);
         tables.families.get(self.name())?.live_series(labels)

@@ -244,6 +244,7 @@ impl DynamicFamily {
             guard: guard.clone(),
             idle: IdleState::default(),
             had_handle: creates_handle,
+            was_changed_by_lookup: false,
             is_owned_by_handles,
             is_forgotten: false,
             has_timers: false,

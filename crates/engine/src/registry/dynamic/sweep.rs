@@ -5,9 +5,9 @@
 //! member that is [owned by its handles](super::Purpose::OwningHandle) or was
 //! [forgotten](DynamicFamily::forget) is removed without waiting for that time.
 //!
-//! A gauge's value stays valid however long ago it was set. A gauge can therefore expire only if it
-//! had handles and they have all been dropped. A gauge that never had a handle stays until it is
-//! forgotten, or until it is zero after it has had a guard.
+//! A gauge's value stays valid however long ago it was set. A gauge can therefore expire only if
+//! nothing but handles have changed it, and they have all been dropped. Any other gauge stays until
+//! it is forgotten, or until it is zero after it has had a guard.
 
 use super::aliases::Aliases;
 use super::{DynamicFamily, MUST_SWEEP, Member, MemberList, MemberState, NO_REMOVALS};
@@ -143,8 +143,12 @@ impl DynamicFamily {
             // Keep a non-zero up-down counter. If it expired and restarted from zero, the
             // outstanding decrements would make it negative.
             Kind::UpDownCounter => value != 0,
-            // A gauge that guards count in is idle at zero, like an up-down counter.
-            Kind::Gauge => !(entry.had_handle || entry.member.lends_slots() && value == 0),
+            Kind::Gauge => {
+                entry.was_changed_by_lookup |= is_touched;
+                let belongs_to_handles = entry.had_handle && !entry.was_changed_by_lookup;
+                // A gauge that guards count in is idle at zero, like an up-down counter.
+                !(belongs_to_handles || entry.member.lends_slots() && value == 0)
+            }
             _ => false,
         };
         let expire_after = if must_keep_value { None } else { self.config.expire_after };
