@@ -41,7 +41,7 @@
 //! # Durations
 //!
 //! A span lasts until its last handle is dropped, whether or not it is entered then. A request that
-//! hangs and is cancelled therefore has its whole duration.
+//! hangs and is cancelled therefore has its whole duration, unless a spawned task's span outlives it.
 //!
 //! `tracing` closes a span only after its children, and does not tell a layer when the handle was
 //! dropped. If a child in another task outlives the handle, the span is recorded when that child

@@ -5,7 +5,7 @@ use super::PrometheusCompat;
 use super::key::{AnyKey, Key};
 use crate::cache::Cache;
 use crate::registrar::{CACHE_ENTRIES_PER_SERIES, Registrar, overflow_labels};
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::adapter::{Summaries, has_expired};
 use tachometer_engine::{Kind, Summary};
@@ -32,8 +32,7 @@ struct Entry {
 #[derive(Debug)]
 pub(super) struct Handle {
     series: Summary,
-    /// Dropped when the recorder's scope is unregistered.
-    family: Weak<Summaries>,
+    /// Counts the values that the summary rejects.
     registrar: Arc<Registrar>,
 }
 
@@ -47,10 +46,9 @@ impl CompatSummaries {
         self.settings.bounds(&registrar.registry.upgrade()?, &registrar.normalized_name(name))
     }
 
-    /// The summary of `key`, if it is in the cache and still registered.
+    /// The summary of `key`, if it is in the cache.
     pub(super) fn find(&self, key: &impl Key) -> Option<Arc<Handle>> {
-        let handle = self.cache.with(key.hash(), |other| key.matches(other), Arc::clone)?;
-        handle.is_registered().then_some(handle)
+        self.cache.with(key.hash(), |other| key.matches(other), Arc::clone)
     }
 
     /// Finds or creates the summary of `key`. Returns `None` if the metric has buckets, or cannot
@@ -65,10 +63,6 @@ impl CompatSummaries {
         let mut entries = self.entries.lock();
         if let Some(handle) = self.find(key) {
             return Some(handle);
-        }
-        if self.cache.with(key.hash(), |other| key.matches(other), |_| ()).is_some() {
-            // The entry is from before the scope was unregistered.
-            self.remove(&mut entries, |handle| !handle.is_registered());
         }
 
         let registry = registrar.registry.upgrade()?;
@@ -86,13 +80,7 @@ impl CompatSummaries {
         // `true` makes the summaries behave like those of `metrics-exporter-prometheus`.
         let family =
             Summaries::register(&registry, &name, &help, settings, true, idle_timeout).ok()?;
-        let new_handle = |series| {
-            Arc::new(Handle {
-                series,
-                family: Arc::downgrade(&family),
-                registrar: registrar.clone(),
-            })
-        };
+        let new_handle = |series| Arc::new(Handle { series, registrar: registrar.clone() });
         let Some((series, is_new)) = family.series(labels, registrar.limit()).ok()? else {
             // The metric is at its series limit. The limit does not apply to the overflow series.
             registrar.refused.limit.inc();
@@ -115,21 +103,13 @@ impl CompatSummaries {
     pub(super) fn sweep(&self) {
         // Do not block, because the lock's owner may be waiting for the current snapshot.
         let Some(mut entries) = self.entries.try_lock() else { return };
-        self.remove(&mut entries, |handle| has_expired(&handle.series));
-    }
-
-    fn remove(&self, entries: &mut Vec<Entry>, is_removed: fn(&Handle) -> bool) {
-        for Entry { key, .. } in entries.extract_if(.., |entry| is_removed(&entry.handle)) {
+        for Entry { key, .. } in entries.extract_if(.., |entry| has_expired(&entry.handle.series)) {
             self.cache.remove(key.hash(), &key);
         }
     }
 }
 
 impl Handle {
-    fn is_registered(&self) -> bool {
-        self.family.strong_count() > 0
-    }
-
     pub(super) fn record_n(&self, value: f64, n: u64) {
         if !self.series.record_n(value, n) {
             self.registrar.refused.value.add(n);

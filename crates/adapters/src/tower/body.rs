@@ -1,7 +1,7 @@
 //! Wraps a response body of any type, to record the request when the body ends.
 
 use super::HttpLayer;
-use super::request::{Phase, Streaming, count_unready, start_streaming};
+use super::request::{Phase, Streaming, note_readiness, start_streaming};
 use super::service::HttpFuture;
 use http::{Request, Response};
 use http_body::{Body, Frame, SizeHint};
@@ -41,8 +41,9 @@ where
     type Future = BodyFuture<S::Future>;
 
     fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), S::Error>> {
-        let result = ready!(self.inner.poll_ready(context));
-        Poll::Ready(result.inspect_err(|_| count_unready(&self.layer)))
+        let polled = self.inner.poll_ready(context);
+        note_readiness(&self.layer, &polled);
+        polled
     }
 
     fn call(&mut self, request: Request<B>) -> Self::Future {

@@ -69,6 +69,39 @@ struct Upload<B: Body, E> {
     body: B,
     state: Arc<UploadState>,
     unwrap_error: fn(B::Error) -> E,
+    /// `None` unless it is the input of a gRPC call.
+    messages: Option<Messages>,
+}
+
+/// The position in a sequence of gRPC messages. Each begins with a flag and four bytes of length.
+#[derive(Default)]
+struct Messages {
+    prefix_len: u8,
+    remaining: u32,
+}
+
+impl Messages {
+    const PREFIX_LEN: u8 = 5;
+
+    /// Moves past `data`, and returns whether a message ends with it.
+    fn advance(&mut self, mut data: &[u8]) -> bool {
+        while let [byte, rest @ ..] = data {
+            if self.prefix_len < Self::PREFIX_LEN {
+                // The length's four bytes shift the flag out.
+                self.remaining = self.remaining << 8 | u32::from(*byte);
+                self.prefix_len += 1;
+                data = rest;
+            } else {
+                let len = data.len().min(self.remaining as usize);
+                self.remaining -= len as u32;
+                data = &data[len..];
+            }
+            if self.prefix_len == Self::PREFIX_LEN && self.remaining == 0 {
+                self.prefix_len = 0;
+            }
+        }
+        self.prefix_len == 0
+    }
 }
 
 impl<B: Body + Default, E> Upload<B, E> {
@@ -82,13 +115,14 @@ impl<B: Body + Default, E> Upload<B, E> {
         if body.is_end_stream() {
             return None;
         }
-        let state = Arc::new(UploadState::new(is_grpc));
-        *body = boxed(Upload { body: std::mem::take(body), state: state.clone(), unwrap_error });
+        let state = Arc::new(UploadState::default());
+        let (inner, messages) = (std::mem::take(body), is_grpc.then(Messages::default));
+        *body = boxed(Upload { body: inner, state: state.clone(), unwrap_error, messages });
         Some(state)
     }
 }
 
-impl<B: Body + Unpin, E> Body for Upload<B, E> {
+impl<B: Body<Data = bytes::Bytes> + Unpin, E> Body for Upload<B, E> {
     type Data = B::Data;
     type Error = E;
 
@@ -98,6 +132,13 @@ impl<B: Body + Unpin, E> Body for Upload<B, E> {
     ) -> Poll<Option<Result<Frame<B::Data>, E>>> {
         let polled = Pin::new(&mut self.body).poll_frame(context);
         self.state.note_poll(&polled);
+        if let Some(messages) = &mut self.messages
+            && let Poll::Ready(Some(Ok(frame))) = &polled
+            && let Some(data) = frame.data_ref().filter(|data| !data.is_empty())
+        {
+            let are_whole = messages.advance(data);
+            self.state.note_messages(are_whole);
+        }
         polled.map_err(self.unwrap_error)
     }
 

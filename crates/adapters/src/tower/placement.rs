@@ -14,6 +14,7 @@ pub(super) struct Placement {
     is_inside_router: AtomicBool,
     has_warned_of_body: AtomicBool,
     has_warned_of_router: AtomicBool,
+    has_warned_of_queue: AtomicBool,
 }
 
 impl Placement {
@@ -42,6 +43,19 @@ impl Placement {
                 Level::Warn,
                 "an HttpLayer is around a whole axum Router, so it sees no routes and counts all \
                  requests as \"unmatched\"; write `router.layer(layer)` instead",
+            );
+        }
+    }
+
+    /// Notes that the wrapped service is not ready, so that a request waits before the layer gets it.
+    #[cold]
+    pub(super) fn note_unready(&self) {
+        if is_first(&self.has_warned_of_queue) {
+            log_message(
+                Level::Warn,
+                "requests wait for a concurrency or rate limit below an HttpLayer, which cannot time \
+                 that wait; write `load_shed()` between the two, or give the limit its own call of \
+                 `Router::layer`",
             );
         }
     }

@@ -11,6 +11,7 @@ use super::upload::UploadState;
 use super::{HttpLayer, TraceContext};
 use http::{HeaderMap, Method, Request, Response, StatusCode};
 use std::sync::Arc;
+use std::task::Poll;
 use std::time::Duration;
 use tachometer_engine::adapter::record_duration_with_exemplar;
 use tachometer_engine::adapter::refs::Ref;
@@ -70,6 +71,8 @@ pub(super) struct InFlightRequest {
     pub(super) is_grpc: bool,
     /// Whether any of the response's body has been sent.
     has_sent_data: bool,
+    /// Whether the service has used up the route's latency, so that no wait for the upload excuses it.
+    is_late: bool,
     /// Whether it comes from a canary, or is for one of tachometer's endpoints.
     is_own: bool,
     pub(super) phase: Phase,
@@ -96,6 +99,7 @@ impl InFlightRequest {
             #[cfg(any(feature = "axum", feature = "tonic"))]
             is_grpc: protocol == Protocol::Grpc,
             has_sent_data: false,
+            is_late: false,
             is_own: is_from_canary,
             phase: Phase::InService,
             verdict: Verdict::Open,
@@ -141,8 +145,13 @@ impl InFlightRequest {
             && upload.note_pending_service()
             && self.can_be_late()
         {
-            upload.begin_wait(self.started_at.elapsed_ns());
-            if !upload.may_await_answer() {
+            let elapsed_ns = self.started_at.elapsed_ns();
+            upload.begin_wait(elapsed_ns);
+            if let Some(Stated::Latency(timed)) = &self.route.stated {
+                let own_ns = elapsed_ns.saturating_sub(upload.waited_ns());
+                self.is_late |= Duration::from_nanos(own_ns) > timed.latency;
+            }
+            if !self.is_late && !upload.may_await_answer() {
                 self.waiting = None;
             }
         }
@@ -309,7 +318,8 @@ impl InFlightRequest {
         let has_timed_out = self.verdict == Verdict::Open && matches!(status, "408" | "504");
         let has_given_up =
             outcome == Outcome::Cancelled || (has_timed_out && !upload.may_await_answer());
-        if (has_given_up && upload.is_stalled()) || self.is_blamed_on_upload(status) {
+        let is_excused = has_given_up && upload.is_stalled() && !self.is_late;
+        if is_excused || self.is_blamed_on_upload(status) {
             return Outcome::Unjudged;
         }
         outcome
@@ -515,9 +525,19 @@ pub(super) fn start_streaming<R: http_body::Body>(
     Some(request.into_streaming(progress))
 }
 
+/// Notes what the wrapped service's `poll_ready` has returned.
+#[inline]
+pub(super) fn note_readiness<E>(layer: &HttpLayer, polled: &Poll<Result<(), E>>) {
+    match polled {
+        Poll::Ready(Ok(())) => {}
+        Poll::Ready(Err(_)) => count_unready(layer),
+        Poll::Pending => layer.routes.settings.series.identity.placement.note_unready(),
+    }
+}
+
 /// Counts an error of `poll_ready` as a failed request. It has no duration, because it never began.
 #[cold]
-pub(super) fn count_unready(layer: &HttpLayer) {
+fn count_unready(layer: &HttpLayer) {
     let series = &layer.routes.settings.series;
     series.requests.at([OTHER, UNREADY, "error"]).inc();
     if let Some(judged) = &series.judged {

@@ -2,12 +2,12 @@
 //! type as the service it wraps.
 
 use super::HttpLayer;
-use super::request::{InFlightRequest, Phase, count_unready};
+use super::request::{InFlightRequest, Phase, note_readiness};
 use http::{Request, Response};
 use pin_project_lite::pin_project;
 use std::fmt;
 use std::pin::Pin;
-use std::task::{Context, Poll, ready};
+use std::task::{Context, Poll};
 
 impl<S> tower_layer::Layer<S> for HttpLayer {
     type Service = HttpService<S>;
@@ -34,8 +34,9 @@ where
     type Future = HttpFuture<S::Future>;
 
     fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), S::Error>> {
-        let result = ready!(self.inner.poll_ready(context));
-        Poll::Ready(result.inspect_err(|_| count_unready(&self.layer)))
+        let polled = self.inner.poll_ready(context);
+        note_readiness(&self.layer, &polled);
+        polled
     }
 
     fn call(&mut self, request: Request<B>) -> Self::Future {

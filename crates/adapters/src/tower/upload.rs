@@ -9,10 +9,10 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 /// What is known of a request's body. Relaxed: whatever passes the result of a poll on also orders this.
 #[derive(Default)]
 pub(super) struct UploadState {
-    is_grpc: bool,
     /// Whether the last poll of the body was pending.
     is_pending: AtomicBool,
-    has_data: AtomicBool,
+    /// Whether it is a gRPC call's, and what has arrived is one or more whole messages.
+    has_whole_messages: AtomicBool,
     has_failed: AtomicBool,
     /// Whether anything but the future of the response has waited for the body.
     is_detached: AtomicBool,
@@ -28,8 +28,8 @@ pub(super) struct UploadState {
 
 #[cfg(any(feature = "axum", feature = "tonic"))]
 impl UploadState {
-    pub(super) fn new(is_grpc: bool) -> UploadState {
-        UploadState { is_grpc, ..UploadState::default() }
+    pub(super) fn note_messages(&self, are_whole: bool) {
+        self.has_whole_messages.store(are_whole, Relaxed);
     }
 
     /// Notes the result of a poll of the body.
@@ -42,9 +42,8 @@ impl UploadState {
                 self.is_awaited.store(true, Relaxed)
             }
             Poll::Pending => self.is_detached.store(true, Relaxed),
-            Poll::Ready(Some(Ok(_))) => self.has_data.store(true, Relaxed),
             Poll::Ready(Some(Err(_))) => self.has_failed.store(true, Relaxed),
-            Poll::Ready(None) => {}
+            Poll::Ready(_) => {}
         }
     }
 }
@@ -83,7 +82,7 @@ impl UploadState {
     /// Whether the client may be waiting for an answer although its upload is open, as it does in a
     /// bidirectional call.
     pub(super) fn may_await_answer(&self) -> bool {
-        self.is_grpc && self.has_data.load(Relaxed)
+        self.has_whole_messages.load(Relaxed)
     }
 
     /// Whether it is the client's turn, so that the service is not to blame for a missing answer.

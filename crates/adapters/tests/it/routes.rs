@@ -443,7 +443,9 @@ impl<'a> Exchange<'a> {
         if is_grpc {
             request = request.header("content-type", "application/grpc");
         }
-        let request = request.body(Body::from_stream(pieces.map(|()| Ok::<_, String>("piece"))));
+        // Each piece is a whole gRPC message of one byte.
+        let messages = pieces.map(|()| Ok::<_, String>("\0\0\0\0\x01a"));
+        let request = request.body(Body::from_stream(messages));
         let service = service_fn(|it: Request<Body>| handler(it.into_body()).map(Ok::<_, ()>));
         let response = layer.layer(service).call(request.unwrap());
         let client: Client = Box::pin(async { read(response.await.unwrap().into_body()).await });
@@ -522,11 +524,11 @@ fn the_time_of_an_upload_is_the_clients_and_the_rest_is_the_services() {
                 assert_eq!(exchange.wait(before), before > 2, "{case}");
                 reads.set(true);
                 exchange.poll();
-                assert!(!exchange.wait(upload), "{case}");
+                assert_eq!(exchange.wait(upload), before > 2, "{case}");
                 exchange.send_piece();
                 exchange.upload = None;
                 exchange.poll();
-                assert_eq!(exchange.wait(after), after > 2, "{case}");
+                assert_eq!(exchange.wait(after), before > 2 || after > 2, "{case}");
                 answers.set(true);
                 exchange.poll();
                 assert_eq!(exchange.leave(), expected, "{case}");

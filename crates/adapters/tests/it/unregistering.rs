@@ -124,10 +124,6 @@ fn compare_with_model(ways: fn(&Registry) -> Vec<Way>) {
     let mut expected = vec![Some(1.0); ways.len()];
     let mut random = Random::new(7);
     for round in 0..40 {
-        if round % 10 == 9 {
-            scope.unregister();
-            expected.fill(None);
-        }
         for _ in 0..2 * ways.len() {
             let index = random.below(ways.len() as u64) as usize;
             let (way, expected) = (&ways[index], &mut expected[index]);
@@ -144,6 +140,15 @@ fn compare_with_model(ways: fn(&Registry) -> Vec<Way>) {
             assert_eq!(value(&text, way), *expected, "{} in round {round}", way.name);
         }
     }
+
+    // A late update, such as the decrement of a guard, does not bring back the series of a scope.
+    ways.iter().for_each(|way| (way.update)());
+    scope.unregister();
+    ways.iter().for_each(|way| (way.update)());
+    let text = settled_text(&engine);
+    for way in &ways {
+        assert_eq!(value(&text, way), None, "{}", way.name);
+    }
 }
 
 #[test]
@@ -159,20 +164,6 @@ fn series_of_opentelemetry_return() {
 #[test]
 fn series_of_tracing_return() {
     compare_with_model(tracing_ways);
-}
-
-#[test]
-fn a_summary_returns_after_its_scope_was_unregistered() {
-    let registry = Registry::new();
-    let (engine, scope) = (manual_engine(&registry), registry.scope([("tenant", "a")]).unwrap());
-    let recorder =
-        Recorder::new(&scope).unwrap().prometheus_compat(PrometheusCompat::new()).unwrap();
-    for count in [3, 2, 1] {
-        with_local_recorder(&recorder, || (0..count).for_each(|_| histogram!("size").record(1)));
-        engine.refresh();
-        assert_eq!(engine.refresh().counter("size_count"), Ok(count));
-        scope.unregister();
-    }
 }
 
 #[test]

@@ -49,8 +49,7 @@ impl Registry {
     /// are removed at once.
     ///
     /// Handles that still exist remain safe to use, but their updates are no longer exported after
-    /// that snapshot. Their memory is freed when they are dropped. An update through the adapter
-    /// for `metrics`, OpenTelemetry or `tracing` registers its series again.
+    /// that snapshot. Their memory is freed when they are dropped.
     ///
     /// The scope can be used again, and its series then start from zero. A new gauge or up-down
     /// counter replaces the old one at once. A new counter or histogram is withheld until a
@@ -101,6 +100,8 @@ impl Registry {
                 removed.hooks.extend(hooks);
                 removed.scopes.push(contents);
             }
+            // The scope's component has gone, so no late update may bring an adapter's series back.
+            removed.watches.cancel();
         });
     }
 

@@ -64,6 +64,11 @@ impl DueWatches {
         }
     }
 
+    /// Forgets the callbacks. The registrations are dropped later, outside the registry's locks.
+    pub(super) fn cancel(&mut self) {
+        self.0.iter_mut().for_each(|(_, watches)| watches.clear());
+    }
+
     /// Runs the callbacks. The caller must have released the registry's locks.
     pub(super) fn call(&self) {
         for (_, watches) in &self.0 {
