@@ -20,7 +20,10 @@ pin_project_lite::pin_project! {
 
     impl<F> PinnedDrop for TimedFuture<F> {
         fn drop(this: Pin<&mut Self>) {
-            this.finish();
+            // A future that has completed has nothing left to record.
+            if this.histogram.is_some() {
+                this.cancel();
+            }
         }
     }
 }
@@ -31,9 +34,15 @@ impl<F> TimedFuture<F> {
         TimedFuture { future, histogram: Some(series), start: None }
     }
 
+    /// Out of line, so that dropping a completed future needs no call.
+    #[cold]
+    fn cancel(self: Pin<&mut Self>) {
+        self.finish();
+    }
+
     /// Records the time since the first poll, unless the future was never polled or its time has
     /// already been recorded.
-    #[inline]
+    #[inline(always)]
     fn finish(self: Pin<&mut Self>) {
         let this = self.project();
         if let (Some(start), Some(series)) = (*this.start, this.histogram.as_ref()) {

@@ -135,11 +135,16 @@ impl Record for TimingRef<'_> {
 
     #[inline(always)]
     fn record_duration(self, duration: Duration, n: u64) {
+        /// Not always inlined, so that it need not take registers from the other case.
+        #[inline]
+        fn record_exactly(series: &FloatSeries, duration: Duration, n: u64) {
+            series.observe(duration.as_secs_f64(), n);
+        }
         match self {
             TimingRef::Nanoseconds(histogram) => {
                 histogram.record_n(DurationScale::NANOSECONDS.value(duration), n);
             }
-            TimingRef::Exact(series) => series.observe(duration.as_secs_f64(), n),
+            TimingRef::Exact(series) => record_exactly(series, duration, n),
         }
     }
 

@@ -84,12 +84,15 @@ impl Observation {
     #[inline(always)]
     pub(crate) fn of_nanos(buckets: &'static ExactBuckets, nanos: u64, n: u64) -> Observation {
         const NANOS_PER_SECOND: f64 = 1e9;
-        let value = nanos as f64 / NANOS_PER_SECOND;
-        // The HDR histogram normally stores nanoseconds, so it need not wait for the division.
-        if buckets.scale == NANOS_PER_SECOND && i64::try_from(nanos).is_ok() {
+        // The HDR histogram normally stores nanoseconds, so it need not wait for the division. A
+        // signed integer is quicker to convert.
+        if buckets.scale == NANOS_PER_SECOND
+            && let Ok(signed) = i64::try_from(nanos)
+        {
+            let value = signed as f64 / NANOS_PER_SECOND;
             return Observation { buckets, value, rounded: Some(nanos), n };
         }
-        Observation::new(buckets, value, n)
+        Observation::new(buckets, nanos as f64 / NANOS_PER_SECOND, n)
     }
 
     /// Returns the offset of the value's bucket from the first slot, and the value for the HDR
