@@ -9,6 +9,7 @@
 )]
 
 use crate::cache::Cache;
+use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use tachometer_engine::adapter::{SlotGuard, Watch};
@@ -26,6 +27,12 @@ struct Entry<V> {
 impl<K, V> Clone for SeriesCache<K, V> {
     fn clone(&self) -> Self {
         SeriesCache(self.0.clone())
+    }
+}
+
+impl<K, V> fmt::Debug for SeriesCache<K, V> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("SeriesCache").finish_non_exhaustive()
     }
 }
 

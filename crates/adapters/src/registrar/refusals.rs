@@ -1,6 +1,6 @@
 //! Counts the updates that an adapter could not record.
 
-use crate::series_cache::EndFlag;
+use crate::series_cache::{EndFlag, SeriesCache};
 use tachometer_engine::adapter::{ADAPTER_REFUSALS, SlotGuard, register_slot};
 use tachometer_engine::{Counter, Error, Kind, Registry, WeakRegistry};
 
@@ -30,6 +30,8 @@ impl RefusalCounters {
 pub(crate) struct RefusalCounter {
     counter: Counter,
     ended: EndFlag,
+    /// The series that has replaced `counter`.
+    returned: SeriesCache<(), Counter>,
     registry: WeakRegistry,
     adapter: &'static str,
     reason: &'static str,
@@ -44,7 +46,8 @@ impl RefusalCounter {
         let slot = register(registry, adapter, reason)?;
         let ended = EndFlag::of(&slot);
         let counter = slot.into_handle().expect("the series is a counter");
-        Ok(RefusalCounter { counter, ended, registry: registry.downgrade(), adapter, reason })
+        let (returned, registry) = (SeriesCache::new(), registry.downgrade());
+        Ok(RefusalCounter { counter, ended, returned, registry, adapter, reason })
     }
 
     pub(crate) fn inc(&self) {
@@ -55,12 +58,12 @@ impl RefusalCounter {
     pub(crate) fn add(&self, n: u64) {
         if !self.ended.is_set() {
             self.counter.add(n);
-        } else if n > 0
-            && let Some(registry) = self.registry.upgrade()
-            && let Ok(slot) = register(&registry, self.adapter, self.reason)
-            && let Some(counter) = slot.into_handle::<Counter>()
-        {
-            counter.add(n);
+        } else if n > 0 {
+            let create = || {
+                let slot = register(&self.registry.upgrade()?, self.adapter, self.reason).ok()?;
+                Some((slot.clone().into_handle()?, Some(()), vec![slot]))
+            };
+            self.returned.with_or_insert(0, |_| true, |counter| counter.add(n), create);
         }
     }
 }
