@@ -194,7 +194,8 @@ fn reference_through_a_lookup() {
     table.insert(member.clone());
     let mut thread = Thread::new(&mut process, Warm);
     thread.run(|| drop(SlotRef::new(Slot::Scalar(old.slot))));
-    let shared = table.clone();
+    // Loom does not see the ordering that `Arc` gives, so `table` must outlive both threads.
+    let (shared, remover) = (table.clone(), table.clone());
     let thread = thread.spawn(move || {
         let reference = FastAccess::try_enter().and_then(|access| {
             let Member(series) = shared.get(&access, 0, |_| true)?;
@@ -206,7 +207,7 @@ fn reference_through_a_lookup() {
         }
     });
     let mut process = race(move || {
-        table.remove(&member);
+        remover.remove(&member);
         drop_after_lookups(Box::new(SlotOwner(old)));
         process.cut();
         process.cut();
