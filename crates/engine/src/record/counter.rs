@@ -67,22 +67,26 @@ pub(crate) fn advance(slot: u32, guard: Option<&SlotGuard>, total: u64) {
         // A total that another thread has just overtaken is only a little lower.
         if total < count - count / 10 {
             let name = guard.map_or("of a `static`", |guard| &guard.definition().name);
-            let message = format_args!(
-                "`advance_to({total})` left the counter {name:?} at {count}; if the source of the \
-                 total has reset, the counter stands still until the total exceeds that again; add \
-                 the differences between the totals instead"
+            warn_once(
+                &WARNED_OF_RESET,
+                format_args!(
+                    "`advance_to({total})` left the counter {name:?} at {count}; if the source of \
+                     the total has reset, the counter stands still until the total exceeds that \
+                     again; add the differences between the totals instead"
+                ),
             );
-            warn_once(&WARNED_OF_RESET, message);
         }
         return;
     }
     if let Some(guard) = guard.filter(|guard| guard.is_overflow_series()) {
-        let message = format_args!(
-            "the family {:?} is full, and its overflow series follows only the largest total that \
-             `advance_to` is given; raise the family's limit",
-            guard.definition().name
+        warn_once(
+            &WARNED_OF_OVERFLOW,
+            format_args!(
+                "the family {:?} is full, and its overflow series follows only the largest total \
+                 that `advance_to` is given; raise the family's limit",
+                guard.definition().name
+            ),
         );
-        warn_once(&WARNED_OF_OVERFLOW, message);
     }
     let _advancing = ADVANCING.lock();
     // Relaxed: the lock orders this load after each store.
