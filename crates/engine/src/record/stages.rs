@@ -14,7 +14,6 @@ use crate::{
 use std::any::Any;
 use std::fmt;
 use std::marker::PhantomData;
-use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -70,36 +69,10 @@ enum StageSeries<S: LabelEnum> {
     Counters(EnumFamily<Counter, S>),
 }
 
-/// What can record the total duration of an operation: a [`Timing`], a [`Histogram`], or a pointer
-/// to one.
-#[diagnostic::on_unimplemented(message = "the total must be a `Timing` or a `Histogram`")]
-pub trait Total {
-    fn to_timing(&self) -> Timing;
-}
-
-impl Total for Timing {
-    fn to_timing(&self) -> Timing {
-        self.clone()
-    }
-}
-
-/// [`Stages::new`] checks that the unit is nanoseconds.
-impl Total for Histogram {
-    fn to_timing(&self) -> Timing {
-        Timing(TimingStorage::Nanoseconds(self.clone()))
-    }
-}
-
-impl<P: Deref<Target: Total>> Total for P {
-    fn to_timing(&self) -> Timing {
-        P::Target::to_timing(self)
-    }
-}
-
 impl<S: LabelEnum> Stages<S> {
     /// Creates a recorder that records the duration of each operation in `total`, and the duration
     /// of each stage in `stages`. The slowest operations are reported under the name and the labels
-    /// of `total`, which is a [`Timing`] or a [`Histogram`].
+    /// of `total`.
     ///
     /// `stages` is a family of histograms or of counters. Counters only add up the time in each
     /// stage, and take far less memory if there are thousands of label sets.
@@ -108,10 +81,21 @@ impl<S: LabelEnum> Stages<S> {
     /// Returns an error if a metric is not registered with [`Unit::Nanoseconds`], `stages` holds
     /// neither histograms nor counters, there are more than [`MAX_STAGES`] stages, or another
     /// series of the same metric as `total` has different stages.
-    pub fn new<M: Metric>(total: &impl Total, stages: &EnumFamily<M, S>) -> Result<Self, Error> {
+    pub fn new<M: Metric>(total: &Histogram, stages: &EnumFamily<M, S>) -> Result<Self, Error> {
+        Self::with_timing(&Timing(TimingStorage::Nanoseconds(total.clone())), stages)
+    }
+
+    /// Like [`Stages::new`], but records the duration of each operation in a [`Timing`].
+    ///
+    /// # Errors
+    /// Returns the same errors as [`Stages::new`].
+    pub fn with_timing<M: Metric>(
+        total: &Timing,
+        stages: &EnumFamily<M, S>,
+    ) -> Result<Self, Error> {
         let invalid = |reason| Err(Error::InvalidSetting { setting: "stages", reason });
         // Cloning a `static` handle also registers it.
-        let (total, stages) = (total.to_timing(), stages.clone());
+        let (total, stages) = (total.clone(), stages.clone());
         let series = total
             .target()
             .with_series(IfMissing::Skip, |place, guard| (place.slot, guard.cloned()));

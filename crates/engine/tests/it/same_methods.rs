@@ -417,7 +417,7 @@ fn timings_and_integer_gauges_work_with_groups_laps_and_stages() {
 
         let stage = registry.metric("stage_seconds", "Time.").unit(Unit::Nanoseconds);
         let stage: EnumFamily<Histogram, Only> = stage.enum_family().unwrap();
-        let stages = Stages::new(&std::sync::Arc::new(write), &stage).unwrap();
+        let stages = Stages::with_timing(&write, &stage).unwrap();
         let mut timer = StageTimer::start();
         timer.end_stage(Only::One);
         let took = stages.finish(timer, 42);

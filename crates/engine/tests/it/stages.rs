@@ -5,8 +5,8 @@ use std::thread;
 use std::time::Duration;
 use tachometer::limits::SLOWEST_OPERATIONS;
 use tachometer::{
-    Clock as _, Counter, Engine, EnumFamily, Gauge, Histogram, LabelEnum, ManualClock, Metric,
-    Registry, SlowOperation, Snapshot, StageTimer, Stages, Stamp, Unit, labels,
+    BundleField, Clock as _, Counter, Engine, EnumFamily, Gauge, Histogram, LabelEnum, ManualClock,
+    Metric, Registry, SlowOperation, Snapshot, StageTimer, Stages, Stamp, Unit, labels,
 };
 use test_support::counting::allocations;
 use test_support::{manual_engine, run_isolated};
@@ -25,7 +25,8 @@ const MS: Duration = Duration::from_millis(1);
 fn register<M: Metric, S: LabelEnum>(scope: &Registry, name: &str) -> Result<Stages<S>, String> {
     let metric = |name| scope.metric(name, "Writes.").unit(Unit::Nanoseconds);
     let stages: EnumFamily<M, S> = metric(name).enum_family().unwrap();
-    let total = metric("write_seconds").histogram().unwrap();
+    // Released programs can rely on the argument's type being inferred.
+    let total = BundleField::register(metric("write_seconds")).unwrap();
     Stages::new(&total, &stages).map_err(|error| error.to_string())
 }
 
