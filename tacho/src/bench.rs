@@ -107,7 +107,7 @@ fn compare_raft(rounds: u32) -> anyhow::Result<[Row; 2]> {
     ));
     let runtime = run::runtime(args.run.workers)?;
     let Comparison { paused, no_probe, .. } =
-        runtime.block_on(compare::compare::<Cluster>(&args))?;
+        run::block_on(&runtime, compare::compare::<Cluster>(&args))?;
     let row = |path, baseline, cost: Cost| {
         let ns = |rate: fn(&compare::Round) -> f64| {
             median(cost.rounds.iter().map(|round| 1e9 / rate(round)).collect())

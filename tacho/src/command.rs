@@ -58,11 +58,11 @@ fn run_system<S: System>(args: &S::Args) -> anyhow::Result<()> {
     let flags = args.run_args();
     let runtime = run::runtime(flags.workers)?;
     if flags.compare {
-        print(&runtime.block_on(compare::compare::<S>(args))?, flags.json)
+        print(&run::block_on(&runtime, compare::compare::<S>(args))?, flags.json)
     } else if flags.overhead {
-        print(&runtime.block_on(overhead::measure::<S>(args))?, flags.json)
+        print(&run::block_on(&runtime, overhead::measure::<S>(args))?, flags.json)
     } else {
-        print(&runtime.block_on(run::run::<S>(args))?, flags.json)
+        print(&run::block_on(&runtime, run::run::<S>(args))?, flags.json)
     }
 }
 

@@ -1,5 +1,6 @@
 //! Runs a cluster under load, injects faults and shows a status line.
 
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -36,6 +37,22 @@ pub fn runtime(workers: u16) -> anyhow::Result<Runtime> {
     let mut builder = tokio::runtime::Builder::new_multi_thread();
     let builder = builder.worker_threads(usize::from(workers)).thread_name("tacho-worker");
     builder.enable_all().build().context("cannot start the cluster's threads")
+}
+
+/// Runs `future` to its end on this thread.
+///
+/// `Runtime::block_on` is large, and is compiled again for each type of future. Through this
+/// function, it sees only one type.
+pub(crate) fn block_on<T>(runtime: &Runtime, future: impl Future<Output = T>) -> T {
+    fn block_on_erased(runtime: &Runtime, future: Pin<&mut dyn Future<Output = ()>>) {
+        runtime.block_on(future);
+    }
+
+    // The box keeps a large future from being copied on the stack.
+    let future = Box::pin(future);
+    let mut output = None;
+    block_on_erased(runtime, pin!(async { output = Some(future.await) }));
+    output.expect("the future has ended")
 }
 
 /// Runs until `--for` has elapsed or the process is interrupted, and returns the summary.

@@ -84,7 +84,7 @@ pub fn run(args: &FleetArgs) -> anyhow::Result<()> {
         .enable_all()
         .build()
         .context("cannot listen for signals")?;
-    runtime.block_on(crate::run::wait_for_stop(None))?;
+    crate::run::block_on(&runtime, crate::run::wait_for_stop(None))?;
     fleet.stop();
     Ok(())
 }

@@ -75,7 +75,7 @@ pub fn run(args: &OpenArgs) -> anyhow::Result<()> {
     terminal::log(&server.message);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.context("cannot wait for signals")?;
-    runtime.block_on(async {
+    crate::run::block_on(&runtime, async {
         let stop_signal = crate::run::wait_for_stop(None);
         tokio::pin!(stop_signal);
         loop {

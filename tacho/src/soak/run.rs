@@ -20,7 +20,7 @@ use super::report::{MemoryReading, Report, Verdict};
 use super::runner::Runner;
 use super::windows::Window;
 use super::workload::{Settings, Workload};
-use crate::run::{StopReason, StopSignals, sleep_excluding_pauses};
+use crate::run::{StopReason, StopSignals, block_on, sleep_excluding_pauses};
 use crate::status_line::StatusPrinter;
 use crate::terminal;
 use crate::text::rate;
@@ -60,7 +60,7 @@ pub fn run(args: &SoakArgs) -> anyhow::Result<Report> {
 fn run_workload<W: Workload>(args: &SoakArgs) -> anyhow::Result<Report> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.context("cannot start a runtime")?;
-    let result = runtime.block_on(soak::<W>(args));
+    let result = block_on(&runtime, soak::<W>(args));
     // Dropping the runtime would wait for a write of the artifact that hangs.
     runtime.shutdown_background();
     result

@@ -11,7 +11,7 @@ use anyhow::Context;
 use tokio::sync::oneshot;
 
 use super::workload::{Settings, Workload};
-use crate::run::{runtime, sleep_excluding_pauses};
+use crate::run::{block_on, runtime, sleep_excluding_pauses};
 
 /// The interval between checks of the workload.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -37,7 +37,7 @@ impl Runner {
         let thread_failure = failure.clone();
         let run = move || {
             let workload = drive::<W>(&settings, report_start, stopped, &thread_failure);
-            let result = runtime(workers).and_then(|runtime| runtime.block_on(workload));
+            let result = runtime(workers).and_then(|runtime| block_on(&runtime, workload));
             // Sending only fails if the caller has given up.
             let _ = report_finish.send(result);
         };
