@@ -329,9 +329,10 @@ fn recorders_keep_separate_series_and_handles_outlive_their_recorder() {
 #[test]
 fn the_storage_of_a_dropped_recorder_is_reused() {
     run_isolated(|| {
-        const SERIES: usize = 1_000;
+        // Each new series copies a part of the recorder's map, so small recorders are quicker.
+        const SERIES: usize = 200;
         // `configure_small_arenas` lowers the process's series limit, and returns that limit.
-        let rounds = test_support::process::configure_small_arenas() / SERIES + 20;
+        let rounds = test_support::process::configure_small_arenas() / SERIES + 100;
         for round in 0..rounds {
             let registry = Registry::new();
             let recorder = Recorder::new(&registry).unwrap();
