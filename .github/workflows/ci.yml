@@ -23,8 +23,8 @@ jobs:
       matrix:
         include:
           - { name: format, run: ./check format }
-          - { name: tests, run: cargo test --workspace --all-features }
-          - { name: tests on ARM, run: cargo test --workspace --all-features, system: ubuntu-24.04-arm }
+          - { name: tests, run: cargo test --workspace --all-features && ./check slow }
+          - { name: tests on ARM, run: cargo test --workspace --all-features && ./check slow, system: ubuntu-24.04-arm }
           - { name: documentation and API, run: ./check docs api alpha }
           - { name: features, run: ./check features }
           - { name: lowest versions, run: ./check lowest }

@@ -46,7 +46,7 @@ jobs:
       - uses: actions/checkout@v4
       - run: rustup toolchain install --profile minimal stable
       - run: ./check newest
-      - run: cargo update && cargo test --workspace --all-features
+      - run: cargo update && cargo test --workspace --all-features && ./check slow
 
   # Miri selects the portable back end. It is too slow for the tests, so it runs the program of `./check portable`.
   miri:

@@ -14,8 +14,9 @@
 //! The runs of [`served`] have no episodes. They judge the pages by what the clients saw.
 //!
 //! `SIMULATION_SEEDS=0..1000` selects the random runs, and `SIMULATION_HOURS=24` lengthens the
-//! longest run. The simulation is a separate test binary, because giving one thread's timers a
-//! manual clock also disturbs the timers that are running on all other threads.
+//! longest run. Both need `--include-ignored`. The simulation is a separate test binary, because
+//! giving one thread's timers a manual clock also disturbs the timers that are running on all other
+//! threads.
 
 mod alerts;
 mod cluster;
@@ -96,14 +97,18 @@ fn failing_seeds(
 }
 
 /// Declares one test for each of the given Raft libraries, or for all. Each test calls `$run` with
-/// the library's [`Cluster`] as its type parameter.
+/// the library's [`Cluster`] as its type parameter, and has the attributes in the braces.
 macro_rules! for_libraries {
     ([] $($call:tt)*) => { for_libraries!([raft, openraft_v0_9, openraft_v0_10] $($call)*); };
-    ([$($library:ident),+] $run:ident $arguments:tt) => {
-        $(#[test]
+    ([$($library:ident),+] $attributes:tt $run:ident $arguments:tt) => {
+        $(for_libraries!($library $attributes $run $arguments);)+
+    };
+    ($library:ident {$(#[$attribute:meta])*} $run:ident $arguments:tt) => {
+        #[test]
+        $(#[$attribute])*
         fn $library() {
             $run::<for_libraries!($library)> $arguments;
-        })+
+        }
     };
     (raft) => { tikv::Nodes };
     (openraft_v0_9) => { open::Nodes<open::V0_9> };
@@ -113,14 +118,14 @@ macro_rules! for_libraries {
 /// Declares a module of tests for each `name on libraries: setup, episodes => alerts;` entry.
 /// `libraries` defaults to all, and each of the optional `alerts` must fire.
 macro_rules! runs {
-    ($($name:ident $(on $($library:ident),+)?: $setup:expr, $episodes:expr $(=> $($alert:literal),+)?;)*) => {
+    ($($(#[$attribute:meta])* $name:ident $(on $($library:ident),+)?: $setup:expr, $episodes:expr $(=> $($alert:literal),+)?;)*) => {
         /// The alerts that some run requires.
         const REQUIRED_ALERTS: &[&str] = &[$($($($alert,)+)?)*];
 
         $(mod $name {
             use super::*;
 
-            for_libraries!([$($($library),+)?] check($setup, &$episodes, &[$($($alert),+)?]));
+            for_libraries!([$($($library),+)?] {$(#[$attribute])*} check($setup, &$episodes, &[$($($alert),+)?]));
         })*
     };
 }
@@ -128,7 +133,7 @@ macro_rules! runs {
 mod random_runs_have_accurate_metrics_and_alerts {
     use super::*;
 
-    for_libraries!([] check_random_runs());
+    for_libraries!([] { #[ignore = "slow"] } check_random_runs());
 }
 
 #[test]
@@ -162,10 +167,12 @@ const DEFAULT_SETUP: Setup = Setup {
 };
 
 runs! {
+    #[ignore = "slow"]
     lag_does_not_grow_with_the_log: Setup { compacts: false, ..DEFAULT_SETUP }, long_run();
     an_idle_group_reports_a_lost_quorum:
         Setup { voters: 5, load: Load::None, checks_quorum: false, ..DEFAULT_SETUP },
         [QuorumLost] => "RaftNoQuorum";
+    #[ignore = "slow"]
     an_isolated_follower_does_not_page: DEFAULT_SETUP, [FollowerIsolated] => "RaftNodeIsolated";
     a_dead_follower_is_not_in_sync: DEFAULT_SETUP, [FollowerDown] => "RaftFollowerSilent", "RaftFollowerLag";
     a_member_that_never_responds_is_reported_as_silent: DEFAULT_SETUP, [MemberNeverStarts];
@@ -176,37 +183,48 @@ runs! {
     lost_heartbeats_are_counted_under_reads:
         Setup { load: Load::Reads, ..DEFAULT_SETUP },
         [ShortOutage];
+    #[ignore = "slow"]
     the_stall_alert_names_the_hung_operation:
         Setup { voters: 1, ..DEFAULT_SETUP },
         [HungDisk, HungApply] => "RaftOperationStalled", "RaftWritesFailing";
     alerts_name_an_isolated_leader_as_the_cause:
         Setup { load: Load::None, checks_quorum: false, ..DEFAULT_SETUP },
         [LeaderIsolated];
+    #[ignore = "slow"]
     slow_disks_fire_the_commit_latency_alert:
         Setup { writes_in_background: true, ..DEFAULT_SETUP },
         [SlowDisks] => "RaftCommitLatencyHigh", "RaftWritesSlow", "RaftDiskSlow";
+    #[ignore = "slow"]
     a_leader_that_commits_but_answers_nobody_does_not_serve:
         Setup { seed: 778, voters: 1, load: Load::Heavy, writes_in_background: true, ..DEFAULT_SETUP },
         [Steady, Steady, SlowDisks, Steady];
+    #[ignore = "slow"]
     a_removed_peer_fires_no_alert:
         Setup { seed: 5, voters: 5, ..DEFAULT_SETUP },
         [ShortOutage, ReplaceMember, Steady];
+    #[ignore = "slow"]
     occasional_losses_after_an_outage_fire_no_alert:
         Setup { seed: 825, load: Load::Heavy, checks_quorum: false, ..DEFAULT_SETUP },
         [ReplaceMember, OccasionalLoss, QuorumLost, OccasionalLoss] => "RaftLeaderIsolated";
+    #[ignore = "slow"]
     one_disk_stall_fires_no_latency_alert:
         DEFAULT_SETUP,
         [DiskStall, Steady, Steady, Steady, Steady];
+    #[ignore = "slow"]
     a_deposed_leader_times_its_last_commits:
         Setup { seed: 12, voters: 5, checks_quorum: false, ..DEFAULT_SETUP },
         [RequestSnapshot, ReplaceMember, HungDisk];
+    #[ignore = "slow"]
     a_follower_that_misses_a_burst_is_not_in_sync: DEFAULT_SETUP, [Burst];
     a_distant_follower_is_reported_as_slow: DEFAULT_SETUP, [DistantFollower] => "RaftFollowerSlow";
+    #[ignore = "slow"]
     a_slow_state_machine_is_named: DEFAULT_SETUP, [SlowApply] => "RaftApplySlow", "RaftNodeSlowerThanPeers";
+    #[ignore = "slow"]
     slow_reads_page: DEFAULT_SETUP, [SlowReads] => "RaftReadsSlow";
     a_leader_can_remove_itself on openraft_v0_9, openraft_v0_10: DEFAULT_SETUP, [RemoveLeader];
     a_removed_leader_that_stays_pages on raft: DEFAULT_SETUP, [RemoveLeader] => "RaftWritesFailing";
     a_stopped_loop_is_named on raft: DEFAULT_SETUP, [StoppedLoop] => "RaftLoopStalled";
+    #[ignore = "slow"]
     failing_reads_page on raft:
         Setup { load: Load::Reads, checks_quorum: false, ..DEFAULT_SETUP },
         [LongOutage] => "RaftReadsFailing";
@@ -215,37 +233,46 @@ runs! {
     a_follower_that_cannot_receive_is_reported_as_silent on raft, openraft_v0_10:
         Setup { load: Load::None, ..DEFAULT_SETUP },
         [FollowerCannotReceive];
+    #[ignore = "slow"]
     a_fatal_error_is_reported_with_its_cause on openraft_v0_9, openraft_v0_10:
         DEFAULT_SETUP,
         [BrokenDisk, BrokenApply] => "RaftNodeFailed";
+    #[ignore = "slow"]
     a_restarted_follower_has_no_unflushed_entries on openraft_v0_10:
         Setup { seed: 343, load: Load::Heavy, writes_in_background: true, checks_quorum: false, ..DEFAULT_SETUP },
         [RequestSnapshot, Steady, FollowerDown];
     a_call_of_the_log_adds_to_an_earlier_flush on openraft_v0_10:
         Setup { seed: 678, load: Load::Reads, compacts: false, writes_in_background: true, ..DEFAULT_SETUP },
         [ShortOutage];
+    #[ignore = "slow"]
     the_first_entry_of_a_new_leader_can_be_unflushed on openraft_v0_10:
         Setup { seed: 891, voters: 5, load: Load::None, compacts: false, writes_in_background: true, ..DEFAULT_SETUP },
         [RestartFollower, TransferLeadership, LeaderDown];
+    #[ignore = "slow"]
     a_leader_serves_without_its_own_log on openraft_v0_10:
         Setup { seed: 29, compacts: false, writes_in_background: true, ..DEFAULT_SETUP },
         [RestartLeader, ShortOutage, HungDisk];
     // Only a leader of `raft` steps down without a quorum.
+    #[ignore = "slow"]
     a_leader_that_steps_down_reports_its_waiting_entries on raft:
         DEFAULT_SETUP,
         [LongOutage] => "RaftNoLeader", "RaftCommitsStalled";
     // The other runs cover the series of these alerts, so the fastest library is enough.
+    #[ignore = "slow"]
     a_follower_that_misses_many_entries_is_reported on raft:
         DEFAULT_SETUP,
         [FollowerFarBehind] => "RaftFollowerLagEntries";
+    #[ignore = "slow"]
     a_long_outage_pages on raft:
         Setup { checks_quorum: false, ..DEFAULT_SETUP },
         [Steady, Steady, LongOutage] => "RaftOftenUnavailable";
     heavy_losses_are_reported on raft: DEFAULT_SETUP, [HeavyLoss] => "RaftRpcErrors";
+    #[ignore = "slow"]
     frequent_leader_changes_are_reported on raft: DEFAULT_SETUP, [Flapping] => "RaftLeaderFlapping";
     groups_with_the_same_labels_are_reported on raft:
         DEFAULT_SETUP,
         [UnlabeledGroup] => "RaftGroupsMixed";
+    #[ignore = "slow"]
     missing_snapshots_are_reported on raft:
         Setup { voters: 1, ..DEFAULT_SETUP },
         [EngineStops] => "RaftDataStale", "RaftDataAbsent";

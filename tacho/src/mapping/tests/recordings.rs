@@ -80,7 +80,7 @@ fn first_page_of(
 
 /// The manual has these times.
 #[test]
-#[ignore = "takes 20 s"]
+#[ignore = "slow"]
 fn outages_page_at_every_scrape_interval() {
     let expected = [
         ("dead-majority", [38, 68, 143]),
@@ -95,7 +95,7 @@ fn outages_page_at_every_scrape_interval() {
 }
 
 #[test]
-#[ignore = "takes 5 s"]
+#[ignore = "slow"]
 fn a_fault_that_clients_do_not_notice_does_not_page() {
     for fault in ["dead-follower", "crash-loop", "hung-database-of-follower"] {
         assert_eq!(first_page(fault, 30, 60), None, "{fault}");
@@ -104,7 +104,7 @@ fn a_fault_that_clients_do_not_notice_does_not_page() {
 
 /// The only member returns with an empty data directory. It serves at once, but its 185 commits are gone.
 #[test]
-#[ignore = "takes 5 s"]
+#[ignore = "slow"]
 fn a_replaced_only_member_pages_for_its_lost_data_alone() {
     assert_eq!(first_page_of(|name| name == "RaftCommitsLost", "replaced", 30, 60), Some(113));
     assert_eq!(first_page_of(|name| name != "RaftCommitsLost", "replaced", 30, 60), None);

@@ -201,7 +201,7 @@ fn quantiles_and_stages_are_close_with_periodic_stalls() {
 }
 
 #[test]
-#[ignore = "simulates six minutes at 1,000 writes per second"]
+#[ignore = "slow"]
 fn quantiles_and_stages_are_close_for_each_pattern_of_stalls() {
     run_isolated(|| {
         (2..).zip(STALLS_US).for_each(|(seed, (stall, period))| check_accuracy(seed, stall, period))

@@ -1,7 +1,7 @@
 //! The same seeded faults with full series and with `Groups` must give the same pages and causes.
 //!
-//! `GROUPS_SEEDS=0..34` runs each fault with and without stale leaders. `TACHOMETER_STRESS_SECONDS` extends the
-//! time limit.
+//! With `--include-ignored`, `GROUPS_SEEDS=0..34` runs each fault with and without stale leaders.
+//! `TACHOMETER_STRESS_SECONDS` extends the time limit.
 
 mod canary;
 mod cluster;
