@@ -19,6 +19,19 @@ pub enum ClientLibrary {
     PrometheusClient,
 }
 
+impl ClientLibrary {
+    /// Whether the library writes OpenMetrics, and gives a metric its type even where the
+    /// specification forbids that.
+    #[inline]
+    pub(crate) fn has_lenient_openmetrics(self) -> bool {
+        match self {
+            ClientLibrary::Prometheus => false,
+            #[cfg(feature = "dtoa")]
+            ClientLibrary::PrometheusClient => true,
+        }
+    }
+}
+
 /// Returns the label `le` as `library` writes it, or else in its canonical form.
 pub(crate) fn format_bound(bound: f64, library: Option<ClientLibrary>) -> String {
     let Some(library) = library.filter(|_| bound.is_finite()) else {

@@ -124,6 +124,10 @@ impl OpenMetricsEncoder {
     }
 
     /// Writes bounds and quantiles as `library` does, and no `_created` lines.
+    ///
+    /// Like `prometheus-client` itself, an encoder that resembles it keeps the type of a metric
+    /// with negative bounds or values, and of a metric `x` beside a metric `x_created`. Prometheus
+    /// accepts such output, but a strict parser does not.
     #[inline]
     pub fn resemble(mut self, library: ClientLibrary) -> Self {
         self.library = Some(library);
@@ -167,6 +171,13 @@ impl Resumable for OpenMetricsEncoder {
 }
 
 impl OpenMetricsEncoder {
+    /// Whether a metric loses its type if its values are invalid or its name with `_created` is
+    /// taken.
+    #[inline]
+    fn is_strict(&self) -> bool {
+        self.writes_created || !self.library.is_some_and(ClientLibrary::has_lenient_openmetrics)
+    }
+
     /// Renders the template for `snapshot`, unless it is current.
     #[inline]
     fn update(&mut self, snapshot: &Snapshot, meter: &mut Meter<'_>) -> io::Result<()> {
@@ -176,7 +187,9 @@ impl OpenMetricsEncoder {
         }
         // A family's type depends on its values, so render the template again if the set of
         // families with invalid values has changed.
-        let find_invalid = || validity::invalid_families(snapshot, &self.summaries);
+        let is_strict = self.is_strict();
+        let find_invalid =
+            || validity::invalid_families(snapshot, &self.summaries).filter(move |_| is_strict);
         let has_same_types = find_invalid().eq(self.invalid_families.iter().copied());
         if !has_same_types || self.lines.layout_id != layout.id {
             self.invalid_families = find_invalid().collect();
@@ -190,7 +203,8 @@ impl OpenMetricsEncoder {
 
     #[inline]
     fn render(&mut self, layout: &Layout, meter: &mut Meter<'_>) -> io::Result<()> {
-        let headers = Headers::choose(layout, &self.summaries, &self.invalid_families);
+        let headers =
+            Headers::choose(layout, &self.summaries, &self.invalid_families, self.is_strict());
         self.rejected_header = headers.rejected;
         let mut builder = LinesBuilder::new(layout, std::mem::take(&mut self.lines), meter);
         builder.has_canonical_quantiles = self.library != Some(ClientLibrary::Prometheus);

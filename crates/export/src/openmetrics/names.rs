@@ -53,10 +53,16 @@ impl Header {
     /// Reserves the names that the type needs in addition to the sample names. Returns `false` if
     /// any of those names is already in `used_names`.
     #[inline]
-    fn try_reserve_names(&self, definition_name: &str, used_names: &mut HashSet<String>) -> bool {
+    fn try_reserve_names(
+        &self,
+        definition_name: &str,
+        reserves_created: bool,
+        used_names: &mut HashSet<String>,
+    ) -> bool {
         let suffixes: &[&str] = match self.kind {
-            "counter" | "histogram" => &["", "_created"],
-            "summary" => &["_created"],
+            "counter" | "histogram" if reserves_created => &["", "_created"],
+            "counter" | "histogram" => &[""],
+            "summary" if reserves_created => &["_created"],
             "info" if self.name == definition_name => &["_info"],
             "info" => &[""],
             _ => &[],
@@ -99,12 +105,14 @@ pub(super) struct Headers {
 
 impl Headers {
     /// Chooses the headers for `layout`. `invalid_families` lists, in ascending order, the families
-    /// whose values are invalid for their type.
+    /// whose values are invalid for their type. `reserves_created` says whether a type needs the
+    /// name of its `_created` lines.
     #[inline]
     pub(super) fn choose(
         layout: &Layout,
         summaries: &Summaries,
         invalid_families: &[usize],
+        reserves_created: bool,
     ) -> Headers {
         let definition = |index: usize| &*layout.families[index].definition;
         let mut used_names = HashSet::new();
@@ -116,7 +124,8 @@ impl Headers {
 
         // Returns `candidate` if the values are valid and its names are free, or else `unknown`.
         let mut choose = |candidate: Header, name: &str, is_valid: bool| {
-            let is_typed = is_valid && candidate.try_reserve_names(name, &mut used_names);
+            let is_typed =
+                is_valid && candidate.try_reserve_names(name, reserves_created, &mut used_names);
             if is_typed { candidate } else { Header::new(name, UNKNOWN) }
         };
         let rejected = Header::new(rejected::FAMILY, "counter");

@@ -48,7 +48,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let _listener = listener.bind(&engine, "127.0.0.1:0")?;
 
     // The prefix replaces `sub_registry_with_prefix("mesh")`, and is part of `metric.name()`.
-    let score_bounds = vec![0.0, 10.0, 1e6];
+    let score_bounds = vec![-100.0, 0.0, 1e6];
     let mesh = MeshMetrics::register_as(&registry, "mesh", |metric| match metric.name() {
         "mesh_score" => metric.buckets(Buckets::computed(&score_bounds)),
         _ => metric,
@@ -57,7 +57,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     mesh.removals.at(Removal { topic: "blocks", cause: Cause { reason: Reason::BadScore } }).inc();
     mesh.bans.at(Cause { reason: Reason::IPLimit }).inc();
     mesh.heartbeat.record(Duration::from_millis(20));
-    mesh.score.record(2.5);
+    mesh.score.record(-2.5);
     super::assert_same_series(&super::prometheus_client_scrape(), &_listener);
     Ok(())
 }

@@ -9,7 +9,7 @@ mod from_prometheus_client;
 mod from_vise;
 
 use tacho::diff::{Scrape, compare};
-use tachometer::Listener;
+use tachometer::{ClientLibrary, Engine, Listener, Registry};
 use test_support::http::client::Client;
 
 /// Asserts that `listener` serves the series of the scrape `old`, whichever format is requested.
@@ -91,8 +91,8 @@ fn prometheus_client_scrape() -> String {
     heartbeat.observe(0.02);
     mesh.register("heartbeat", "Heartbeats", heartbeat);
 
-    let score = Histogram::new([0.0, 10.0, 1e6]);
-    score.observe(2.5);
+    let score = Histogram::new([-100.0, 0.0, 1e6]);
+    score.observe(-2.5);
     mesh.register("score", "Scores", score);
 
     let mut page = String::new();
@@ -141,4 +141,28 @@ fn metrics_scrape() -> String {
         histogram!("ingress.body.bytes").record(4096.0);
     });
     recorder.handle().render()
+}
+
+/// OpenMetrics reserves the name `x_created` for a counter or histogram `x`, which
+/// `prometheus-client` ignores.
+#[test]
+fn a_name_that_ends_in_created_changes_no_type() {
+    use prometheus_client::metrics::{counter::Counter, histogram::Histogram};
+
+    let mut original = prometheus_client::registry::Registry::default();
+    for name in ["streams", "streams_created", "jobs_created"] {
+        original.register(name, "A counter", Counter::<u64>::default());
+    }
+    original.register("jobs", "A histogram", Histogram::new([1.0]));
+    let mut old = String::new();
+    prometheus_client::encoding::text::encode(&mut old, &original).unwrap();
+
+    let registry = Registry::new();
+    for name in ["streams_total", "streams_created_total", "jobs_created_total"] {
+        registry.counter(name, "A counter.").unwrap();
+    }
+    registry.metric("jobs", "A histogram.").float_histogram(&[1.0]).unwrap();
+    let engine = Engine::builder().registry(&registry).own_metrics(false).start().unwrap();
+    let listener = Listener::builder().resemble(ClientLibrary::PrometheusClient);
+    assert_same_series(&old, &listener.bind(&engine, "127.0.0.1:0").unwrap());
 }
