@@ -2,15 +2,16 @@
 
 use super::line::Line;
 use crate::SampleKind;
+use foldhash::fast::RandomState;
 use std::collections::{BTreeSet, HashMap};
 
 /// The declarations of a text response, and how it spells its bounds and quantiles.
 #[derive(Debug, Default)]
 pub struct Details {
-    /// The name and type of each `# TYPE` line, including those of families without samples.
-    pub declared: Vec<(String, SampleKind)>,
+    /// The name and type of each family that has a `# TYPE` line, but no samples.
+    pub empty_families: Vec<(String, SampleKind)>,
     /// By the name of a sample, the values of `le` if it is a bucket, and otherwise of `quantile`.
-    pub spellings: HashMap<String, BTreeSet<String>>,
+    pub spellings: HashMap<String, BTreeSet<String>, RandomState>,
 }
 
 impl Details {

@@ -1,11 +1,14 @@
 //! Builds metric families from a text response, line by line. Finds the family of each sample, and
 //! joins the parts of histograms and summaries.
 
+use super::details::Details;
 use super::line::{Line, parse_number};
 use crate::{
     ClassicHistogram, Sample, SampleFamily, SampleKind, SampleValue, Samples, SourceError,
     SummaryValue,
 };
+use foldhash::fast::RandomState;
+use std::borrow::Cow;
 use std::collections::HashMap;
 use std::mem::take;
 
@@ -13,16 +16,23 @@ type Labels = Vec<(String, String)>;
 
 /// The families of a text response that is being parsed.
 #[derive(Debug, Default)]
-pub(super) struct Families {
+pub(super) struct Families<'a> {
     is_open_metrics: bool,
-    /// The first type declared for each name, anywhere in the input.
-    declared_kinds: HashMap<String, SampleKind>,
     builders: Vec<FamilyBuilder>,
-    /// Indexes into `builders`, by the name in a `# TYPE` line or a sample.
-    by_name: HashMap<String, usize>,
+    /// By the name in a comment or a sample.
+    names: HashMap<Cow<'a, str>, Name, RandomState>,
     /// The index in `builders` of the family of the previous sample or `# TYPE` line. The next
     /// sample usually belongs to the same family.
     previous_index: usize,
+}
+
+/// What is known about the name of a family.
+#[derive(Clone, Copy, Debug, Default)]
+struct Name {
+    /// The first type declared for it, anywhere in the input.
+    declared_kind: Option<SampleKind>,
+    /// The index in `builders` of the latest family with this name.
+    index: Option<usize>,
 }
 
 /// A family whose lines are still being parsed.
@@ -31,9 +41,9 @@ struct FamilyBuilder {
     family: SampleFamily,
     /// The samples whose name adds `_total` or `_info` to the family's, as in OpenMetrics.
     suffixed: Vec<Sample>,
-    /// For a histogram or summary, indexes into `family.series`, keyed by the labels other than
-    /// `le` and `quantile`.
-    by_labels: HashMap<Labels, usize>,
+    /// For a histogram or summary, the index in `family.series` of each series but the last, keyed
+    /// by the labels other than `le` and `quantile`.
+    by_labels: HashMap<Labels, usize, RandomState>,
     /// The labels and value of each OpenMetrics `_created` sample. The value is in seconds since
     /// the Unix epoch.
     created: Vec<(Labels, f64)>,
@@ -41,35 +51,36 @@ struct FamilyBuilder {
     malformed: Option<SourceError>,
 }
 
-impl Families {
-    pub(super) fn new(is_open_metrics: bool) -> Families {
+impl<'a> Families<'a> {
+    pub(super) fn new(is_open_metrics: bool) -> Families<'a> {
         Families { is_open_metrics, ..Families::default() }
     }
 
     /// Returns the size of the families in bytes, excluding their series and strings.
     pub(super) fn memory_bytes(&self) -> usize {
-        self.builders.len() * (size_of::<FamilyBuilder>() + size_of::<(String, usize)>())
+        self.builders.len() * (size_of::<FamilyBuilder>() + size_of::<(String, Name)>())
     }
 
     /// Returns the index of the family `name`, adding it if necessary.
     fn find_or_add(&mut self, name: &str) -> usize {
-        self.by_name.get(name).copied().unwrap_or_else(|| self.add(name))
+        // The comments of a family are usually adjacent.
+        if self.builders.last().is_some_and(|last| last.family.name == name) {
+            return self.builders.len() - 1;
+        }
+        self.find_or_add_declared(name).unwrap_or_else(|| self.add(name))
     }
 
     /// Starts a new family and returns its index. If a family with that name exists, later lookups
     /// find the new one.
     fn add(&mut self, name: &str) -> usize {
-        self.by_name.insert(name.to_owned(), self.builders.len());
-        let kind = self.declared_kinds.get(name).copied().unwrap_or_default();
-        let family = SampleFamily { name: name.to_owned(), kind, ..SampleFamily::default() };
-        self.builders.push(FamilyBuilder { family, ..FamilyBuilder::default() });
-        self.builders.len() - 1
+        let known = self.names.entry(Cow::Owned(name.to_owned())).or_default();
+        known.add_family(name, &mut self.builders)
     }
 
     /// Records the type from a `# TYPE` line, in a first pass before the samples are parsed. As in
     /// Prometheus, the type then also applies to samples that precede that line.
-    pub(super) fn declare_kind(&mut self, name: &str, kind: SampleKind) {
-        self.declared_kinds.entry(name.to_owned()).or_insert(kind);
+    pub(super) fn declare_kind(&mut self, name: Cow<'a, str>, kind: SampleKind) {
+        self.names.entry(name).or_default().declared_kind.get_or_insert(kind);
     }
 
     /// Sets the type of the following samples. Earlier samples with the same name keep their type.
@@ -88,7 +99,7 @@ impl Families {
     pub(super) fn mark_malformed(&mut self, name: &str, error: SourceError) {
         let index = self.find_or_add_declared(name).or_else(|| {
             let stems = SUFFIXES.iter().filter_map(|suffix| name.strip_suffix(suffix));
-            let mut indexes = stems.filter_map(|stem| self.by_name.get(stem).copied());
+            let mut indexes = stems.filter_map(|stem| self.names.get(stem)?.index);
             // In the Prometheus text format, only histograms and summaries add suffixes.
             indexes.find(|&index| {
                 self.is_open_metrics || self.builders[index].family.kind.is_composite()
@@ -141,18 +152,35 @@ impl Families {
     /// Returns the index of the family `name`. A missing family is added only if a `# TYPE` line
     /// declares it.
     fn find_or_add_declared(&mut self, name: &str) -> Option<usize> {
-        match self.by_name.get(name) {
-            None if self.declared_kinds.contains_key(name) => Some(self.add(name)),
-            index => index.copied(),
-        }
+        let known = self.names.get_mut(name)?;
+        Some(known.index.unwrap_or_else(|| known.add_family(name, &mut self.builders)))
     }
 
-    pub(super) fn finish(self) -> Samples {
-        let mut families = Vec::new();
+    pub(super) fn finish(self, mut details: Option<&mut Details>) -> Samples {
+        let mut families = Vec::with_capacity(self.builders.len());
         for builder in self.builders {
-            builder.finish(&mut families);
+            let FamilyBuilder { family, suffixed, .. } = &builder;
+            if let Some(details) = &mut details
+                && family.series.is_empty()
+                && suffixed.is_empty()
+                && self.names[family.name.as_str()].declared_kind.is_some()
+            {
+                details.empty_families.push((family.name.clone(), family.kind));
+            }
+            let fills_gaps = details.is_none();
+            builder.finish(fills_gaps, &mut families);
         }
         Samples { families }
+    }
+}
+
+impl Name {
+    /// Appends a family with this `name` to `builders`, and returns its index.
+    fn add_family(&mut self, name: &str, builders: &mut Vec<FamilyBuilder>) -> usize {
+        let kind = self.declared_kind.unwrap_or_default();
+        let family = SampleFamily { name: name.to_owned(), kind, ..SampleFamily::default() };
+        builders.push(FamilyBuilder { family, ..FamilyBuilder::default() });
+        *self.index.insert(builders.len() - 1)
     }
 }
 
@@ -243,7 +271,10 @@ impl FamilyBuilder {
                     SampleValue::Classic(ClassicHistogram { count: f64::NAN, ..Default::default() })
                 }
             };
-            self.by_labels.insert(labels.clone(), series.len());
+            match series.last() {
+                Some(last) => _ = self.by_labels.insert(last.labels.clone(), series.len() - 1),
+                None => series.reserve_exact(1),
+            }
             series.push(Sample { time_ms, ..Sample::new(labels, value) });
             series.len() - 1
         };
@@ -251,8 +282,9 @@ impl FamilyBuilder {
     }
 
     /// Appends the family to `families`, unless it is empty. Samples with the suffix `_total` or
-    /// `_info` form a second family, which has the suffix in its name.
-    fn finish(self, families: &mut Vec<SampleFamily>) {
+    /// `_info` form a second family, which has the suffix in its name. `fills_gaps` is whether a
+    /// histogram gets the count and the `+Inf` bucket that the input omitted.
+    fn finish(self, fills_gaps: bool, families: &mut Vec<SampleFamily>) {
         let FamilyBuilder { mut family, mut suffixed, created, malformed, .. } = self;
         if let Some(error) = malformed {
             let malformed = SampleFamily::malformed(&family.name, error);
@@ -261,7 +293,7 @@ impl FamilyBuilder {
         }
         for sample in &mut family.series {
             match &mut sample.value {
-                SampleValue::Classic(histogram) => complete_histogram(histogram),
+                SampleValue::Classic(histogram) if fills_gaps => complete_histogram(histogram),
                 SampleValue::Summary(summary) => {
                     summary.quantiles.sort_by(|a, b| a.0.total_cmp(&b.0));
                 }
@@ -269,22 +301,25 @@ impl FamilyBuilder {
             }
         }
         if !created.is_empty() {
-            let created: HashMap<_, _> = created.into_iter().collect();
+            let created: HashMap<_, _, RandomState> = created.into_iter().collect();
             for sample in family.series.iter_mut().chain(&mut suffixed) {
                 sample.created = created.get(&sample.labels).copied();
             }
         }
 
-        let suffixed_family = (!suffixed.is_empty()).then(|| {
-            let SampleFamily { name, kind, unit, help, .. } = &family;
-            let name = name.clone() + if *kind == SampleKind::Info { "_info" } else { "_total" };
-            let (unit, help) = (unit.clone(), help.clone());
-            SampleFamily { name, kind: *kind, unit, help, series: suffixed }
-        });
-        if !family.series.is_empty() {
-            families.push(family);
+        if suffixed.is_empty() {
+            if !family.series.is_empty() {
+                families.push(family);
+            }
+            return;
         }
-        families.extend(suffixed_family);
+        if !family.series.is_empty() {
+            let series = take(&mut family.series);
+            families.push(SampleFamily { series, ..family.clone() });
+        }
+        let suffix = if family.kind == SampleKind::Info { "_info" } else { "_total" };
+        let name = [&family.name, suffix].concat();
+        families.push(SampleFamily { name, series: suffixed, ..family });
     }
 }
 

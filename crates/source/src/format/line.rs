@@ -59,9 +59,23 @@ pub(super) fn split_metric_name(comment: &str) -> Option<(Cow<'_, str>, &str)> {
     (!name.is_empty()).then_some((name, cursor.rest))
 }
 
+fn is_blank(byte: u8) -> bool {
+    matches!(byte, b' ' | b'\t')
+}
+
+/// Returns `text` without the blanks at its start.
+pub(super) fn skip_blanks(text: &str) -> &str {
+    &text[text.bytes().position(|byte| !is_blank(byte)).unwrap_or(text.len())..]
+}
+
+/// Splits `text` before its first blank.
+pub(super) fn split_word(text: &str) -> (&str, &str) {
+    text.split_at(text.bytes().position(is_blank).unwrap_or(text.len()))
+}
+
 impl<'a> Cursor<'a> {
     fn skip_blanks(&mut self) {
-        self.rest = self.rest.trim_start_matches([' ', '\t']);
+        self.rest = skip_blanks(self.rest);
     }
 
     /// Consumes the next character if it is `expected`, and returns whether it was.
@@ -92,8 +106,7 @@ impl<'a> Cursor<'a> {
 
     /// Consumes the text up to the next blank.
     fn word(&mut self) -> Result<&'a str, String> {
-        let end = self.rest.find([' ', '\t']).unwrap_or(self.rest.len());
-        let (word, rest) = self.rest.split_at(end);
+        let (word, rest) = split_word(self.rest);
         self.rest = rest;
         match word {
             "" => Err("expected a value, found the end of the line".to_owned()),
@@ -215,6 +228,9 @@ fn parse_timestamp(word: &str, is_open_metrics: bool) -> Result<i64, String> {
 /// is an escape in label values and in OpenMetrics help texts. Unknown escapes are left unchanged,
 /// as in Prometheus.
 pub(super) fn unescape(text: &str, allow_escaped_quotes: bool) -> String {
+    if !text.contains('\\') {
+        return text.to_owned();
+    }
     let mut out = String::with_capacity(text.len());
     let mut rest = text.chars();
     while let Some(next) = rest.next() {

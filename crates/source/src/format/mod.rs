@@ -32,7 +32,8 @@ pub(super) fn parse(
     parse_leniently(format, input, limits, None)
 }
 
-/// Like [`Samples::parse`], but also returns the [`Details`] of a text format.
+/// Like [`Samples::parse`], but also returns the [`Details`] of a text format. A histogram in such
+/// a format has only the buckets that were written, in any order, and a missing count is NaN.
 pub fn parse_in_detail(
     format: PageFormat,
     input: &[u8],

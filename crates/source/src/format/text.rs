@@ -3,7 +3,9 @@
 use super::allowance::{allowance, exceeded_error};
 use super::details::Details;
 use super::families::Families;
-use super::line::{self, EXCERPT_CHARS, excerpt, split_metric_name, unescape};
+use super::line::{
+    self, EXCERPT_CHARS, excerpt, skip_blanks, split_metric_name, split_word, unescape,
+};
 use crate::{PollLimits, Sample, SampleKind, Samples, SourceError};
 use std::borrow::Cow;
 use tachometer_support::input::text::utf8;
@@ -22,11 +24,10 @@ pub(super) fn parse(
         reason: reason.to_owned(),
     };
     let input = utf8(input);
-    let text = String::from_utf8_lossy(&input);
-    // `from_utf8_lossy` copies the input only if it has to replace invalid bytes.
+    // Validation is several times faster than `from_utf8_lossy`.
+    let text = str::from_utf8(&input).map_or_else(|_| String::from_utf8_lossy(&input), Cow::from);
     let is_utf8 = matches!(text, Cow::Borrowed(_));
-    let lines =
-        || text.split('\n').map(|line| line.trim_end_matches('\r').trim_start_matches(BLANK));
+    let lines = || text.split('\n').map(|line| skip_blanks(line.trim_end_matches('\r')));
     let allowance = allowance(&input, limits);
     // If the memory allowance runs out and there are also too many series, report the series limit.
     let too_large = |error| {
@@ -42,10 +43,7 @@ pub(super) fn parse(
         if let Some(("TYPE", body)) = split_keyword(comment)
             && let Ok((name, kind)) = parse_type(body)
         {
-            families.declare_kind(&name, kind);
-            if let Some(details) = &mut details {
-                details.declared.push((name.into_owned(), kind));
-            }
+            families.declare_kind(name, kind);
         }
     }
     let mut saw_eof = false;
@@ -86,7 +84,7 @@ pub(super) fn parse(
         let reason = "the text does not end with # EOF, so it may have been cut off";
         return Err(malformed(line_number, reason));
     }
-    Ok(families.finish())
+    Ok(families.finish(details))
 }
 
 /// Returns the metric name of a comment or sample, even if the rest of the line is invalid.
@@ -102,11 +100,15 @@ fn name_on_line(line: &str) -> Cow<'_, str> {
 
 /// Splits a comment into its keyword, such as `TYPE`, and its body.
 fn split_keyword(comment: &str) -> Option<(&str, &str)> {
-    comment.trim_start_matches(BLANK).split_once(BLANK)
+    let (keyword, rest) = split_word(skip_blanks(comment));
+    Some((keyword, rest.get(1..)?))
 }
 
 fn parse_type(body: &str) -> Result<(Cow<'_, str>, SampleKind), String> {
     let (name, kind) = split_metric_name(body).ok_or("expected a metric name after TYPE")?;
+    if let Some(kind) = SampleKind::from_name(kind) {
+        return Ok((name, kind));
+    }
     let kind = kind.trim_matches(BLANK).to_ascii_lowercase();
     let unknown_type = || format!("{} is not a metric type", excerpt(&kind, EXCERPT_CHARS));
     Ok((name, SampleKind::from_name(&kind).ok_or_else(unknown_type)?))
@@ -114,7 +116,7 @@ fn parse_type(body: &str) -> Result<(Cow<'_, str>, SampleKind), String> {
 
 /// Applies a `TYPE`, `HELP` or `UNIT` comment to its family, and ignores any other comment.
 fn apply_comment(
-    families: &mut Families,
+    families: &mut Families<'_>,
     comment: &str,
     is_open_metrics: bool,
 ) -> Result<(), String> {
