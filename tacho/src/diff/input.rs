@@ -8,6 +8,7 @@ use anyhow::{Context as _, anyhow, bail};
 use tachometer_source::{PageFormat, PageSource, PollLimits, SourceError, steps};
 use tachometer_support::input::{read_at_most, read_file};
 
+use super::scrape::ends_with_eof;
 use crate::access::{Credentials, TOKEN_VARIABLE};
 use crate::limits::MAX_SCRAPE_BYTES;
 
@@ -55,7 +56,14 @@ impl Input<'_> {
             Input::Url(url) => {
                 let mut limits = PollLimits::default();
                 (limits.time, limits.bytes) = (timeout, MAX_SCRAPE_BYTES);
-                Ok(steps::fetch(&source(url, credentials)?, &limits).map_err(explain)?.body)
+                let response =
+                    steps::fetch(&source(url, credentials)?, &limits).map_err(explain)?;
+                // Without its last line, OpenMetrics would pass for a complete scrape in text.
+                let format = PageFormat::of_content_type(&response.content_type);
+                if format == Some(PageFormat::OpenMetrics) && !ends_with_eof(&response.body) {
+                    bail!("its OpenMetrics does not end with # EOF, so it may have been cut off");
+                }
+                Ok(response.body)
             }
         }
     }
@@ -115,6 +123,9 @@ fn explain(error: SourceError) -> anyhow::Error {
             "the server responded with status {status}; give a token with --token-file or \
              {TOKEN_VARIABLE}, or a password with --user and --password-file"
         ),
+        SourceError::Denied { status: 429, .. } => {
+            anyhow!("the server responded with status 429; try again later")
+        }
         SourceError::TimedOut { limit } => {
             anyhow!("the server did not respond within {limit:?}; raise --timeout")
         }

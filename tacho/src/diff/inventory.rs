@@ -1,7 +1,9 @@
 //! Reduces a scrape to the identities of its series, which do not depend on its format.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::borrow::Cow;
+use std::collections::{BTreeSet, HashMap, HashSet};
 
+use foldhash::fast::RandomState;
 use tachometer_engine::columns::HistogramExt as _;
 use tachometer_source::{PageFormat, Sample, SampleFamily, SampleKind, SampleValue};
 
@@ -9,25 +11,38 @@ use super::scrape::Scrape;
 
 /// The names, types and labels of a scrape's series, without their values.
 #[derive(Debug)]
-pub(super) struct Inventory {
+pub(super) struct Inventory<'a> {
     pub format: PageFormat,
-    /// By the name of their samples, without a suffix such as `_bucket`.
-    pub metrics: BTreeMap<String, Metric>,
+    /// In the order of the scrape.
+    pub metrics: Vec<Metric<'a>>,
+    /// The index in `metrics` of each name.
+    indexes: HashMap<Cow<'a, str>, usize, RandomState>,
 }
 
-/// Sorted by name, without `le` and `quantile`.
-pub(super) type Labels = Vec<(String, String)>;
-
 #[derive(Debug, Default)]
-pub(super) struct Metric {
+pub(super) struct Metric<'a> {
+    /// The name of its samples, without a suffix such as `_bucket`.
+    pub name: Cow<'a, str>,
     pub kind: SampleKind,
-    pub help: String,
-    pub series: HashMap<Labels, BTreeSet<Part>>,
-    /// How a text format writes each bound and quantile.
-    pub spellings: HashMap<Part, String>,
+    pub help: &'a str,
+    /// Sorted by their labels, which are distinct.
+    pub series: Vec<Series<'a>>,
+    /// How a text format writes each bound and quantile. Sorted.
+    pub spellings: Vec<(Part, &'a str)>,
     /// The number of OpenMetrics `_created` lines.
     pub created_lines: usize,
 }
+
+#[derive(Debug, PartialEq)]
+pub(super) struct Series<'a> {
+    /// Sorted by name, without `le` and `quantile`.
+    pub labels: Cow<'a, [(String, String)]>,
+    /// Sorted and distinct.
+    pub parts: Vec<Part>,
+}
+
+/// The names of the histograms and summaries of both scrapes.
+type Wholes<'a> = HashSet<&'a str, RandomState>;
 
 /// One of the samples that share a metric and labels. Prometheus stores each as a series.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -54,14 +69,14 @@ impl Part {
     }
 }
 
-impl Metric {
-    /// Adds the parts of `sample`. A plain number is the part `plain`.
-    fn add(&mut self, sample: Sample, plain: Part) {
-        let parts = self.series.entry(sample.labels).or_default();
+impl<'a> Series<'a> {
+    fn of(sample: &'a Sample) -> Series<'a> {
+        let mut parts = Vec::new();
         let bound = |bucket: &(f64, f64)| Part::bound(bucket.0);
         match &sample.value {
             SampleValue::Classic(histogram) => {
-                parts.extend(histogram.buckets.iter().map(bound).chain([Part::Count]));
+                parts.extend(histogram.buckets.iter().map(bound));
+                parts.extend((!histogram.count.is_nan()).then_some(Part::Count));
                 parts.extend(histogram.sum.map(|_| Part::Sum));
             }
             SampleValue::Native(histogram) => {
@@ -83,99 +98,158 @@ impl Metric {
                 parts.extend(summary.sum.map(|_| Part::Sum));
                 parts.extend(summary.count.map(|_| Part::Count));
             }
-            _ => parts.extend([plain]),
+            _ => parts = vec![Part::Value],
         }
+        Series { labels: Cow::Borrowed(&sample.labels), parts }
+    }
+
+    /// If `sample` is a plain one whose `label` is a number, returns it as that `part` of the series
+    /// without the label.
+    fn split_off(sample: &Sample, label: &str, part: fn(f64) -> Part) -> Option<Series<'a>> {
+        let number = sample.as_number().and(sample.label(label)?.parse().ok())?;
+        let labels = sample.labels.iter().filter(|(name, _)| name != label).cloned().collect();
+        Some(Series { labels, parts: vec![part(number)] })
     }
 }
 
-impl Inventory {
+impl Metric<'_> {
+    pub fn spelling(&self, part: Part) -> Option<&str> {
+        let index = self.spellings.binary_search_by_key(&part, |(part, _)| *part).ok()?;
+        Some(self.spellings[index].1)
+    }
+
+    /// Sorts the lists, and joins the series that have the same labels.
+    fn sort(&mut self) {
+        self.series.sort_unstable_by(|a, b| a.labels.cmp(&b.labels));
+        self.series.dedup_by(|later, first| {
+            let is_same = later.labels == first.labels;
+            if is_same {
+                first.parts.append(&mut later.parts);
+            }
+            is_same
+        });
+        for series in &mut self.series {
+            series.parts.sort_unstable();
+            series.parts.dedup();
+        }
+        self.spellings.sort_unstable();
+        self.spellings.dedup_by_key(|(part, _)| *part);
+    }
+}
+
+impl<'a> Inventory<'a> {
     /// Returns the inventories of two scrapes.
     ///
     /// JSON splits a summary into several families, and OpenMetrics a histogram that it forbids.
     /// Those are joined if either scrape has the whole, so a sample has the same place in both.
-    pub fn of_both(scrapes: [Scrape; 2]) -> [Inventory; 2] {
-        let mut wholes = HashSet::new();
-        for Scrape { samples, .. } in &scrapes {
+    pub fn of_both(scrapes: [&'a Scrape; 2]) -> [Inventory<'a>; 2] {
+        let mut wholes = Wholes::default();
+        for Scrape { samples, .. } in scrapes {
             let families = samples.families.iter().filter(|family| is_distribution(family.kind));
-            wholes.extend(families.map(|family| family.name.clone()));
+            wholes.extend(families.map(|family| family.name.as_str()));
         }
         scrapes.map(|Scrape { format, samples, details }| {
-            let mut inventory = Inventory { format, metrics: BTreeMap::new() };
-            for family in samples.families {
+            let capacity = samples.families.len();
+            let mut inventory = Inventory {
+                format: *format,
+                metrics: Vec::with_capacity(capacity),
+                indexes: HashMap::with_capacity_and_hasher(capacity, RandomState::default()),
+            };
+            for family in &samples.families {
                 inventory.add_family(family, &wholes);
             }
-            for (name, kind) in details.declared {
-                if whole_of(&name, &wholes).is_none() {
-                    inventory.add_declaration(name, kind);
+            for (name, kind) in &details.empty_families {
+                if whole_of(name, &wholes).is_none() {
+                    inventory.add_declaration(name, *kind);
                 }
             }
-            for (name, texts) in details.spellings {
-                inventory.add_spellings(&name, texts);
+            for (name, texts) in &details.spellings {
+                inventory.add_spellings(name, texts);
             }
+            inventory.metrics.iter_mut().for_each(Metric::sort);
             inventory
         })
     }
 
-    fn add_family(&mut self, family: SampleFamily, wholes: &HashSet<String>) {
-        let SampleFamily { name, kind, help, series, .. } = family;
+    pub fn index_of(&self, name: &str) -> Option<usize> {
+        self.indexes.get(name).copied()
+    }
+
+    pub fn get(&self, name: &str) -> Option<&Metric<'a>> {
+        Some(&self.metrics[self.index_of(name)?])
+    }
+
+    fn add_family(&mut self, family: &'a SampleFamily, wholes: &Wholes<'_>) {
+        let SampleFamily { name, kind, help, series: samples, .. } = family;
         let has_created_lines = self.format == PageFormat::OpenMetrics;
-        let Some((whole, word)) = whole_of(&name, wholes) else {
-            let (has_quantiles, metric) = (wholes.contains(&name), self.metric(&name, kind));
+        let Some((whole, word)) = whole_of(name, wholes) else {
+            let has_quantiles = wholes.contains(name.as_str());
+            let metric = self.metric(name.into(), *kind);
+            if metric.series.is_empty() {
+                metric.series.reserve_exact(samples.len());
+            }
             if metric.help.is_empty() {
                 metric.help = help;
             }
-            metric.series.reserve(series.len());
-            for mut sample in series {
+            for sample in samples {
                 metric.created_lines += usize::from(has_created_lines && sample.created.is_some());
-                let quantile = has_quantiles.then(|| take_number(&mut sample, "quantile"));
-                metric.add(sample, quantile.flatten().map_or(Part::Value, Part::quantile));
+                let quantile =
+                    has_quantiles.then(|| Series::split_off(sample, "quantile", Part::quantile));
+                metric.series.push(quantile.flatten().unwrap_or_else(|| Series::of(sample)));
             }
             return;
         };
-        for mut sample in series {
+        for sample in samples {
+            let labels = Cow::Borrowed(&sample.labels[..]);
             let part = match word {
-                "sum" => Some(Part::Sum),
-                "count" => Some(Part::Count),
-                _ => take_number(&mut sample, "le").map(Part::bound),
+                "sum" => Some(Series { labels, parts: vec![Part::Sum] }),
+                "count" => Some(Series { labels, parts: vec![Part::Count] }),
+                _ => Series::split_off(sample, "le", Part::bound),
             };
-            let (name, part) = part.map_or((&*name, Part::Value), |part| (whole, part));
-            self.metric(name, kind).add(sample, part);
+            match part {
+                Some(part) => self.metric(whole.into(), *kind).series.push(part),
+                None => self.metric(name.into(), *kind).series.push(Series::of(sample)),
+            }
         }
     }
 
     /// Returns the metric `name`, and adds it if necessary. `kind` is that of one of its families.
-    fn metric(&mut self, name: &str, kind: SampleKind) -> &mut Metric {
-        let metric = self.metrics.entry(name.to_owned()).or_default();
+    fn metric(&mut self, name: Cow<'a, str>, kind: SampleKind) -> &mut Metric<'a> {
+        let index = *self.indexes.entry(name).or_insert_with_key(|name| {
+            self.metrics.push(Metric { name: name.clone(), ..Metric::default() });
+            self.metrics.len() - 1
+        });
+        let metric = &mut self.metrics[index];
         if metric.kind == SampleKind::Unknown || is_distribution(kind) {
             metric.kind = kind;
         }
         metric
     }
 
-    /// Adds the metric of a `# TYPE` line, which may have no samples.
-    fn add_declaration(&mut self, name: String, kind: SampleKind) {
+    /// Adds the metric of a `# TYPE` line that has no samples.
+    fn add_declaration(&mut self, name: &'a str, kind: SampleKind) {
         // OpenMetrics declares these types without the suffix of their samples.
         let suffix = match kind {
             SampleKind::Counter => "_total",
             SampleKind::Info => "_info",
             _ => "",
         };
-        if self.metrics.get(&name).is_some_and(|metric| metric.kind == kind) {
+        if self.get(name).is_some_and(|metric| metric.kind == kind) {
             return;
         }
-        let suffixed = format!("{name}{suffix}");
+        let suffixed = [name, suffix].concat();
         let lacks_suffix = self.format == PageFormat::OpenMetrics && !name.ends_with(suffix);
-        let is_suffixed = lacks_suffix || self.metrics.contains_key(&suffixed);
-        self.metric(if is_suffixed { &suffixed } else { &name }, kind);
+        let is_suffixed = lacks_suffix || self.get(&suffixed).is_some();
+        self.metric(if is_suffixed { suffixed.into() } else { name.into() }, kind);
     }
 
-    fn add_spellings(&mut self, sample_name: &str, texts: BTreeSet<String>) {
+    fn add_spellings(&mut self, sample_name: &str, texts: &'a BTreeSet<String>) {
         let histogram = sample_name.strip_suffix("_bucket");
-        let Some(metric) = self.metrics.get_mut(histogram.unwrap_or(sample_name)) else { return };
+        let Some(index) = self.index_of(histogram.unwrap_or(sample_name)) else { return };
         let part = if histogram.is_some() { Part::bound } else { Part::quantile };
         for text in texts {
             if let Ok(number) = text.parse() {
-                metric.spellings.insert(part(number), text);
+                self.metrics[index].spellings.push((part(number), text));
             }
         }
     }
@@ -186,15 +260,11 @@ pub(super) fn is_distribution(kind: SampleKind) -> bool {
 }
 
 /// If `name` is that of the buckets, sum or count of one of `wholes`, splits off its last word.
-fn whole_of<'a>(name: &'a str, wholes: &HashSet<String>) -> Option<(&'a str, &'a str)> {
-    let (whole, word) = name.rsplit_once('_')?;
-    let is_part = matches!(word, "bucket" | "sum" | "count") && wholes.contains(whole);
-    (is_part && !wholes.contains(name)).then_some((whole, word))
-}
-
-/// Removes `label` from a plain sample if its value is a number, and returns that number.
-fn take_number(sample: &mut Sample, label: &str) -> Option<f64> {
-    let number = sample.as_number().and(sample.label(label)?.parse().ok())?;
-    sample.labels.retain(|(name, _)| name != label);
-    Some(number)
+fn whole_of<'a>(name: &'a str, wholes: &Wholes<'_>) -> Option<(&'a str, &'static str)> {
+    for word in ["bucket", "sum", "count"] {
+        if let Some(whole) = name.strip_suffix(word).and_then(|rest| rest.strip_suffix('_')) {
+            return (wholes.contains(whole) && !wholes.contains(name)).then_some((whole, word));
+        }
+    }
+    None
 }

@@ -3,79 +3,109 @@
 use tachometer_source::{PageFormat, SampleKind};
 
 use super::inventory::{Inventory, Metric, is_distribution};
-use super::renames::{self, Unmatched};
 use super::report::{Findings, Report, Verdict, counted};
 use super::scrape::Scrape;
-use super::{labels, parts};
+use super::unmatched::Unmatched;
+use super::{labels, parts, renames};
+
+/// A metric of the old scrape, and the same one in the new scrape.
+type Pair<'a> = (&'a Metric<'a>, &'a Metric<'a>);
 
 /// Lists what is gone, new or changed in `new`.
-pub fn compare(old: Scrape, new: Scrape) -> Report {
+pub fn compare(old: &Scrape, new: &Scrape) -> Report {
     let [old, new] = &Inventory::of_both([old, new]);
-    let mut names = Unmatched { gone: names_only_in(old, new), new: names_only_in(new, old) };
-    let mut pairs = renames::of_metrics(&mut names, old, new);
-    let kept = old.metrics.keys().filter(|name| new.metrics.contains_key(*name));
-    pairs.extend(kept.map(|name| (&**name, &**name)));
-    pairs.sort_unstable();
+    let (mut pairs, mut metrics) = match_names(old, new);
+    pairs.extend(renames::of_metrics(&mut metrics));
 
-    let mut lines = Findings::new();
-    for name in names.gone {
-        let metric = &old.metrics[name];
-        lines.push(if metric.series.is_empty() {
-            let advice = "record in it, and scrape both again";
-            (
-                Verdict::Note,
-                format!("{name}: has no series, and is not in the new scrape; {advice}"),
-            )
+    let mut report = Report::new(old.metrics.len());
+    let mut findings = Findings::new();
+    for metric in metrics.gone {
+        if metric.series.is_empty() {
+            let text = "has no series, and is not in the new scrape; \
+                        record in it, and scrape both again";
+            report.add(Verdict::Note, &metric.name, text);
         } else {
-            (Verdict::Gone, format!("{name}: {}", describe(metric)))
-        });
+            report.add(Verdict::Gone, &metric.name, &describe(metric));
+        }
     }
-    for name in names.new {
-        lines.push((Verdict::New, format!("{name}: {}", describe(&new.metrics[name]))));
+    for metric in metrics.new {
+        report.add(Verdict::New, &metric.name, &describe(metric));
     }
-    for &(old_name, new_name) in &pairs {
-        let findings = compare_metric((old, old_name), (new, new_name));
-        let named = |(verdict, text)| (verdict, format!("{old_name}: {text}"));
-        lines.extend(findings.into_iter().map(named));
+    report.end_section();
+    for &(before, after) in &pairs {
+        compare_metric((before, old.format), (after, new.format), &mut findings);
+        for (verdict, text) in findings.drain(..) {
+            report.add(verdict, &before.name, &text);
+        }
     }
-    compare_created_lines(old, new, &pairs, &mut lines);
-    Report::new(lines, old.metrics.len())
+    report.end_section();
+    compare_created_lines(old, new, &pairs, &mut report);
+    report.end_section();
+    report
 }
 
-fn names_only_in<'a>(scrape: &'a Inventory, other: &Inventory) -> Vec<&'a str> {
-    let names = scrape.metrics.keys().map(String::as_str);
-    names.filter(|name| !other.metrics.contains_key(*name) && !has_created(other, name)).collect()
+/// Returns the metrics that have the same name in both scrapes, and the others.
+fn match_names<'a>(
+    old: &'a Inventory<'a>,
+    new: &'a Inventory<'a>,
+) -> (Vec<Pair<'a>>, Unmatched<&'a Metric<'a>>) {
+    let mut pairs = Vec::new();
+    let mut unmatched = Unmatched { gone: Vec::new(), new: Vec::new() };
+    let mut is_kept = vec![false; new.metrics.len()];
+    for metric in &old.metrics {
+        if let Some(index) = new.index_of(&metric.name) {
+            pairs.push((metric, &new.metrics[index]));
+            is_kept[index] = true;
+        } else if !has_created(new, &metric.name) {
+            unmatched.gone.push(metric);
+        }
+    }
+    for (metric, is_kept) in new.metrics.iter().zip(is_kept) {
+        if !is_kept && !has_created(old, &metric.name) {
+            unmatched.new.push(metric);
+        }
+    }
+    (pairs, unmatched)
 }
 
-fn describe(metric: &Metric) -> String {
+fn describe(metric: &Metric<'_>) -> String {
     let kind = if metric.kind == SampleKind::Unknown { "metric" } else { metric.kind.name() };
-    format!("{kind} with {}", counted(metric.series.len(), "series", "series"))
+    [kind, " with ", &counted(metric.series.len(), "series", "series")].concat()
 }
 
 fn compare_metric(
-    (old, old_name): (&Inventory, &str),
-    (new, new_name): (&Inventory, &str),
-) -> Findings {
-    let (before, after) = (&old.metrics[old_name], &new.metrics[new_name]);
-    let mut findings = Findings::new();
-    if old_name != new_name {
-        findings.push((Verdict::Changed, format!("probably renamed to {new_name}")));
+    (old, old_format): (&Metric<'_>, PageFormat),
+    (new, new_format): (&Metric<'_>, PageFormat),
+    findings: &mut Findings,
+) {
+    if old.name != new.name {
+        findings.push((Verdict::Changed, ["probably renamed to ", &new.name].concat()));
     }
-    findings.extend(compare_types(old_name, (before.kind, old.format), (after.kind, new.format)));
-    match (before.series.len(), after.series.len()) {
-        _ if before.series == after.series && before.spellings == after.spellings => {}
+    findings.extend(compare_types(&old.name, (old.kind, old_format), (new.kind, new_format)));
+    match (old.series.len(), new.series.len()) {
+        _ if old.series == new.series && old.spellings == new.spellings => {}
         (0, count) => findings.push((Verdict::New, counted(count, "series", "series"))),
         (count, 0) => {
             let count = counted(count, "series", "series");
             findings.push((Verdict::Gone, format!("{count}; the metric is only declared")));
         }
         _ => {
-            labels::compare(before, after, &mut findings);
-            let has_native = [old.format, new.format] == [PageFormat::Protobuf; 2];
-            parts::compare(before, after, has_native, &mut findings);
+            let mut reshaped = Vec::new();
+            let series = Unmatched::of_sorted(
+                &old.series,
+                &new.series,
+                |a, b| a.labels.cmp(&b.labels),
+                |before, after| {
+                    if before.parts != after.parts {
+                        reshaped.push((before, after));
+                    }
+                },
+            );
+            labels::compare(old, new, series, findings);
+            let has_native = [old_format, new_format] == [PageFormat::Protobuf; 2];
+            parts::compare(old, new, &reshaped, has_native, findings);
         }
     }
-    findings
 }
 
 fn compare_types(
@@ -116,45 +146,46 @@ fn written_as(kind: SampleKind, name: &str, format: PageFormat) -> SampleKind {
 
 /// Whether `name` is that of `_created` lines in `scrape`. In the text format, some libraries write
 /// those as a gauge.
-fn has_created(scrape: &Inventory, name: &str) -> bool {
+fn has_created(scrape: &Inventory<'_>, name: &str) -> bool {
     let Some(stem) = name.strip_suffix("_created") else { return false };
-    let has_lines = |name: &str| scrape.metrics.get(name).is_some_and(|it| it.created_lines > 0);
+    let has_lines = |name: &str| scrape.get(name).is_some_and(|it| it.created_lines > 0);
     has_lines(stem) || has_lines(&format!("{stem}_total"))
 }
 
 /// Adds one line for all metrics that gain `_created` lines, and one for all that lose them.
 fn compare_created_lines(
-    old: &Inventory,
-    new: &Inventory,
-    pairs: &[(&str, &str)],
-    lines: &mut Findings,
+    old: &Inventory<'_>,
+    new: &Inventory<'_>,
+    pairs: &[Pair<'_>],
+    report: &mut Report,
 ) {
-    let has_them = |scrape: &Inventory, name: &str| {
-        let gauge = format!("{}_created", name.strip_suffix("_total").unwrap_or(name));
-        scrape.metrics[name].created_lines > 0 || scrape.metrics.contains_key(&gauge)
+    let lacks_them = |scrape: &Inventory<'_>, metric: &Metric<'_>| {
+        let stem = metric.name.strip_suffix("_total").unwrap_or(&metric.name);
+        metric.created_lines == 0
+            && !metric.series.is_empty()
+            && scrape.get(&[stem, "_created"].concat()).is_none()
     };
     let (mut gained, mut lost) = (Vec::new(), Vec::new());
-    for &(old_name, new_name) in pairs {
-        let (before, after) = (&old.metrics[old_name], &new.metrics[new_name]);
-        if after.created_lines > 0 && !before.series.is_empty() && !has_them(old, old_name) {
-            gained.push(old_name);
-        } else if before.created_lines > 0 && !after.series.is_empty() && !has_them(new, new_name) {
-            lost.push(old_name);
+    for &(before, after) in pairs {
+        if after.created_lines > 0 && lacks_them(old, before) {
+            gained.push(&before.name);
+        } else if before.created_lines > 0 && lacks_them(new, after) {
+            lost.push(&before.name);
         }
     }
-    let subject = |names: &[&str]| {
-        let metrics = counted(names.len(), "metric", "metrics");
-        format!("_created lines of {metrics}, such as {}", names[0])
+    let subject = |count, example| {
+        format!("_created lines of {}, such as {example}", counted(count, "metric", "metrics"))
     };
-    if !gained.is_empty() {
+    if let Some(first) = gained.iter().min() {
         let cost = "Prometheus stores each as a series; `created = false` omits them";
-        lines.push((Verdict::New, format!("{}: {cost}", subject(&gained))));
+        report.add(Verdict::New, &subject(gained.len(), first), cost);
     }
-    if !lost.is_empty() {
-        lines.push(if new.format == PageFormat::OpenMetrics {
-            (Verdict::Gone, subject(&lost))
+    if let Some(first) = lost.iter().min() {
+        let subject = subject(lost.len(), first);
+        if new.format == PageFormat::OpenMetrics {
+            report.add(Verdict::Gone, &subject, "");
         } else {
-            (Verdict::Note, format!("{}: the new scrape's format has none", subject(&lost)))
-        });
+            report.add(Verdict::Note, &subject, "the new scrape's format has none");
+        }
     }
 }

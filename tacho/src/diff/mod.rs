@@ -1,8 +1,9 @@
 //! `tacho diff`: shows what replacing one exporter with another would change for queries.
 //!
 //! `input` reads a file or a URL, `scrape` parses it, and `inventory` reduces it to the series that
-//! Prometheus would store. `metrics` compares two scrapes, with the help of `labels`, `parts` and
-//! `renames`, and `report` holds the result. A test needs only [`Scrape::parse`] and [`compare`].
+//! Prometheus would store. `metrics` compares two scrapes, with the help of `labels`, `parts`,
+//! `renames` and `unmatched`, and `report` holds the result. A test needs only [`Scrape::parse`]
+//! and [`compare`].
 
 mod input;
 mod inventory;
@@ -12,6 +13,7 @@ mod parts;
 mod renames;
 mod report;
 mod scrape;
+mod unmatched;
 
 pub use metrics::compare;
 pub use report::Report;
@@ -71,7 +73,10 @@ fn print_differences(args: &DiffArgs) -> anyhow::Result<Report> {
         let new = scope.spawn(|| read(&args.new));
         (read(&args.old), new.join().unwrap_or_else(|panic| resume_unwind(panic)))
     });
-    let report = compare(old?, new?);
+    let scrapes = (old?, new?);
+    let report = compare(&scrapes.0, &scrapes.1);
+    // The process is about to end, and freeing each label would take about as long as comparing it.
+    std::mem::forget(scrapes);
     terminal::print(&report.to_string())?;
     Ok(report)
 }

@@ -1,35 +1,39 @@
 //! Compares the bounds, quantiles, sums and counts of a metric's series.
 
-use std::collections::BTreeSet;
-
-use super::inventory::{Metric, Part};
-use super::renames::Unmatched;
+use super::inventory::{Metric, Part, Series};
 use super::report::{Findings, Verdict, label, list};
+use super::unmatched::Unmatched;
 
 /// The relative difference up to which two bounds were meant to be the same. It covers the rounding
 /// of an `f32`.
 const ROUNDING: f64 = 1e-7;
 
-/// `has_native` is whether both formats can have native histograms.
-pub(super) fn compare(old: &Metric, new: &Metric, has_native: bool, findings: &mut Findings) {
-    let (old_parts, new_parts) = (all_parts(old), all_parts(new));
-    let (mut gone, mut added) = (&old_parts - &new_parts, &new_parts - &old_parts);
-    // The series of a metric need not all have the same parts.
-    if old_parts.len() > 1 || new_parts.len() > 1 {
-        for (labels, before) in &old.series {
-            if let Some(after) = new.series.get(labels).filter(|after| *after != before) {
-                gone.extend(before.difference(after));
-                added.extend(after.difference(before));
-            }
+/// `reshaped` has the series whose labels are in both metrics, but whose parts differ. `has_native`
+/// is whether both formats can have native histograms.
+pub(super) fn compare(
+    old: &Metric<'_>,
+    new: &Metric<'_>,
+    reshaped: &[(&Series<'_>, &Series<'_>)],
+    has_native: bool,
+    findings: &mut Findings,
+) {
+    let mut respelled = Vec::new();
+    let mut parts = Unmatched::of_sorted(all_parts(old), all_parts(new), Part::cmp, |part, _| {
+        if old.spelling(part).zip(new.spelling(part)).is_some_and(|(a, b)| a != b) {
+            respelled.push(part);
         }
+    });
+    // The series of a metric need not all have the same parts.
+    for (before, after) in reshaped {
+        let own = Unmatched::of_sorted(&before.parts, &after.parts, Ord::cmp, |_, _| {});
+        parts.gone.extend(own.gone);
+        parts.new.extend(own.new);
     }
-    let in_order = |parts: BTreeSet<Part>| {
-        let mut parts = Vec::from_iter(parts);
+    for parts in [&mut parts.gone, &mut parts.new, &mut respelled] {
         parts.retain(|part| has_native || *part != Part::NativeBuckets);
-        parts.sort_by(|a, b| number(*a).total_cmp(&number(*b)));
-        parts
-    };
-    let mut parts = Unmatched { gone: in_order(gone), new: in_order(added) };
+        parts.sort_by(|a, b| number(*a).total_cmp(&number(*b)).then(a.cmp(b)));
+        parts.dedup();
+    }
     let change = |&(before, after): &(Part, Part)| {
         format!("{} is now {}", text(old, before), text(new, after))
     };
@@ -47,21 +51,20 @@ pub(super) fn compare(old: &Metric, new: &Metric, has_native: bool, findings: &m
         }
     }
 
-    let mut respelled = in_order(&old_parts & &new_parts);
-    respelled.retain(|part| {
-        old.spellings.get(part).zip(new.spellings.get(part)).is_some_and(|(a, b)| a != b)
-    });
     if !respelled.is_empty() {
         let changes = list(&respelled, |&part| change(&(part, part)));
         findings.push((Verdict::Note, format!("matters only before Prometheus 3: {changes}")));
     }
 }
 
-fn all_parts(metric: &Metric) -> BTreeSet<Part> {
-    let mut all = BTreeSet::new();
-    for parts in metric.series.values() {
-        all.extend(parts);
+/// Returns the distinct parts of all series, sorted.
+fn all_parts(metric: &Metric<'_>) -> Vec<Part> {
+    let mut all = Vec::new();
+    for alike in metric.series.chunk_by(|a, b| a.parts == b.parts) {
+        all.extend(&alike[0].parts);
     }
+    all.sort_unstable();
+    all.dedup();
     all
 }
 
@@ -102,7 +105,7 @@ fn number(part: Part) -> f64 {
     }
 }
 
-fn text(metric: &Metric, part: Part) -> String {
+fn text(metric: &Metric<'_>, part: Part) -> String {
     let name = match part {
         Part::Value => return "the sample without a suffix".to_owned(),
         Part::Sum => return "_sum".to_owned(),
@@ -111,7 +114,7 @@ fn text(metric: &Metric, part: Part) -> String {
         Part::Bound(_) => "le",
         Part::Quantile(_) => "quantile",
     };
-    match (metric.spellings.get(&part), number(part)) {
+    match (metric.spelling(part), number(part)) {
         (Some(spelling), _) => label(name, spelling),
         (None, f64::INFINITY) => label(name, "+Inf"),
         (None, number) => label(name, &format!("{number:?}")),

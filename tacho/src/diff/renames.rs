@@ -3,10 +3,12 @@
 //! Each guess pairs names by a key that only those two have. That takes linear time, and makes no
 //! guess where there are several candidates.
 
-use std::collections::HashMap;
-use std::hash::Hash;
+use std::hash::BuildHasher as _;
 
-use super::inventory::Inventory;
+use foldhash::quality::FixedState;
+
+use super::inventory::Metric;
+use super::unmatched::Unmatched;
 
 /// The last words of a name that libraries add or leave out.
 const SUFFIXES: &[&str] = &["total", "info"];
@@ -32,104 +34,87 @@ const UNITS: &[&str] = &[
 /// The maximum number of words of a prefix that was added, removed or replaced.
 const MAX_PREFIX_WORDS: usize = 3;
 
-/// The items that only one of two scrapes has.
-#[derive(Debug)]
-pub(super) struct Unmatched<T> {
-    pub gone: Vec<T>,
-    pub new: Vec<T>,
+/// The parameters of the 64-bit hash function FNV-1a.
+const FNV_OFFSET: u64 = 0xCBF2_9CE4_8422_2325;
+const FNV_PRIME: u64 = 0x0100_0000_01B3;
+
+/// Returns a hash of `text` without case and separators, so that `BadScore` is like `bad_score`.
+/// Returns `None` if nothing else is left.
+pub(super) fn letters(text: &str) -> Option<u64> {
+    hash_without(text, |c| matches!(c, '_' | '-' | ' '))
 }
 
-impl<T> Unmatched<T> {
-    /// Removes and returns the pairs that share a key which no other item has.
-    pub fn take_pairs<K: Eq + Hash>(
-        &mut self,
-        gone_key: impl Fn(&T) -> Option<K>,
-        new_key: impl Fn(&T) -> Option<K>,
-    ) -> Vec<(T, T)> {
-        if self.gone.is_empty() || self.new.is_empty() {
-            return Vec::new();
-        }
-        let new_indexes = unique_indexes(&self.new, new_key);
-        let mut partners = vec![None; self.gone.len()];
-        for (key, index) in unique_indexes(&self.gone, gone_key) {
-            if let Some(index) = index {
-                partners[index] = new_indexes.get(&key).copied().flatten();
+fn hash_without(text: &str, is_separator: impl Fn(char) -> bool) -> Option<u64> {
+    let mut hash = FNV_OFFSET;
+    let mut add = |c: char| hash = (hash ^ u64::from(c)).wrapping_mul(FNV_PRIME);
+    if text.is_ascii() {
+        for byte in text.bytes() {
+            if !is_separator(char::from(byte)) {
+                add(char::from(byte.to_ascii_lowercase()));
             }
         }
-        let mut new = Vec::from_iter(self.new.drain(..).map(Some));
-        let mut pairs = Vec::new();
-        for (item, partner) in std::mem::take(&mut self.gone).into_iter().zip(partners) {
-            match partner.and_then(|index| new[index].take()) {
-                Some(partner) => pairs.push((item, partner)),
-                None => self.gone.push(item),
-            }
-        }
-        self.new.extend(new.into_iter().flatten());
-        pairs
+    } else {
+        text.chars().filter(|&c| !is_separator(c)).flat_map(char::to_lowercase).for_each(add);
     }
+    (hash != FNV_OFFSET).then_some(hash)
 }
 
-/// Maps each key to the index of its item, or to `None` if several items have it.
-fn unique_indexes<T, K: Eq + Hash>(
-    items: &[T],
-    key: impl Fn(&T) -> Option<K>,
-) -> HashMap<K, Option<usize>> {
-    let mut indexes = HashMap::with_capacity(items.len());
-    for (index, item) in items.iter().enumerate() {
-        if let Some(key) = key(item) {
-            indexes.entry(key).and_modify(|only| *only = None).or_insert(Some(index));
-        }
-    }
-    indexes
-}
-
-/// Returns `text` without case and separators, so that `BadScore` is like `bad_score`.
-pub(super) fn letters(text: &str) -> Option<String> {
-    let letters = text.chars().filter(|c| !matches!(c, '_' | '-' | ' '));
-    Some(letters.flat_map(char::to_lowercase).collect()).filter(|it: &String| !it.is_empty())
-}
-
-/// Removes the likely renames from `names`, and returns them. The surest guesses are made first.
+/// Removes the likely renames from `metrics`, and returns them. The surest guesses are made first.
 pub(super) fn of_metrics<'a>(
-    names: &mut Unmatched<&'a str>,
-    old: &Inventory,
-    new: &Inventory,
-) -> Vec<(&'a str, &'a str)> {
+    metrics: &mut Unmatched<&'a Metric<'a>>,
+) -> Vec<(&'a Metric<'a>, &'a Metric<'a>)> {
     let mut pairs = Vec::new();
     for stem in [without_suffixes, without_units] {
-        let key = |name: &&str| letters(&stem(name).replace(['.', ':'], ""));
-        pairs.extend(names.take_pairs(key, key));
+        let key = |metric: &Metric<'_>| {
+            hash_without(stem(&metric.name), |c| matches!(c, '_' | '-' | ' ' | '.' | ':'))
+        };
+        pairs.extend(metrics.take_pairs(key, key));
     }
 
     // `prometheus-client` adds a full stop to each help text.
-    let help = |scrape: &Inventory, name: &str| {
-        letters(scrape.metrics[name].help.trim_end_matches(['.', ' ']))
-    };
-    pairs.extend(names.take_pairs(|name| help(old, name), |name| help(new, name)));
+    let help = |metric: &Metric<'_>| letters(metric.help.trim_end_matches(['.', ' ']));
+    pairs.extend(metrics.take_pairs(help, help));
+    if metrics.gone.is_empty() || metrics.new.is_empty() {
+        return pairs;
+    }
 
-    // What follows a prefix is weaker evidence, so the type has to be the same too.
     let mut prefixes = Vec::new();
     for old_words in 0..=MAX_PREFIX_WORDS {
         prefixes.extend((0..=MAX_PREFIX_WORDS).map(|new_words| (old_words, new_words)));
     }
     prefixes.retain(|words| words.0.min(words.1) <= 1 && *words != (0, 0));
     prefixes.sort_by_key(|words| (words.0.min(words.1), words.0 + words.1));
-    let described =
-        |scrape: &Inventory, name: &'a str| (name, without_units(name), scrape.metrics[name].kind);
-    let mut rest = Unmatched {
-        gone: Vec::from_iter(names.gone.drain(..).map(|name| described(old, name))),
-        new: Vec::from_iter(names.new.drain(..).map(|name| described(new, name))),
-    };
+    let gone = Vec::from_iter(metrics.gone.drain(..).map(Endings::of));
+    let new = Vec::from_iter(metrics.new.drain(..).map(Endings::of));
+    let mut rest = Unmatched { gone: Vec::from_iter(&gone), new: Vec::from_iter(&new) };
     for (old_words, new_words) in prefixes {
-        let found = rest.take_pairs(
-            |&(_, stem, kind)| Some((stem.splitn(old_words + 1, '_').nth(old_words)?, kind)),
-            |&(_, stem, kind)| Some((stem.splitn(new_words + 1, '_').nth(new_words)?, kind)),
-        );
-        pairs.extend(found.into_iter().map(|(old, new)| (old.0, new.0)));
+        let found = rest.take_pairs(|old| old.hashes[old_words], |new| new.hashes[new_words]);
+        pairs.extend(found.into_iter().map(|(old, new)| (old.metric, new.metric)));
     }
-    names.gone.extend(rest.gone.into_iter().map(|(name, ..)| name));
-    names.new.extend(rest.new.into_iter().map(|(name, ..)| name));
+    metrics.gone.extend(rest.gone.iter().map(|endings| endings.metric));
+    metrics.new.extend(rest.new.iter().map(|endings| endings.metric));
     pairs
+}
+
+/// What is left of a metric's name after each possible prefix.
+struct Endings<'a> {
+    metric: &'a Metric<'a>,
+    /// By the number of words of the prefix. An ending is weak evidence, so the hash includes the
+    /// metric's type.
+    hashes: [Option<u64>; MAX_PREFIX_WORDS + 1],
+}
+
+impl<'a> Endings<'a> {
+    fn of(metric: &'a Metric<'a>) -> Endings<'a> {
+        let mut hashes = [None; MAX_PREFIX_WORDS + 1];
+        let mut ending = without_units(&metric.name);
+        for hash in &mut hashes {
+            *hash = Some(FixedState::default().hash_one((ending, metric.kind)));
+            let Some(index) = ending.bytes().position(|byte| byte == b'_') else { break };
+            ending = &ending[index + 1..];
+        }
+        Endings { metric, hashes }
+    }
 }
 
 fn without_suffixes(name: &str) -> &str {
@@ -141,10 +126,10 @@ fn without_units(name: &str) -> &str {
 }
 
 fn without_last_words<'a>(mut name: &'a str, words: &[&str]) -> &'a str {
-    while let Some((rest, last)) = name.rsplit_once('_')
-        && words.contains(&last)
+    while let Some(index) = name.bytes().rposition(|byte| byte == b'_')
+        && words.contains(&&name[index + 1..])
     {
-        name = rest;
+        name = &name[..index];
     }
     name
 }

@@ -1,6 +1,7 @@
 //! The differences between two scrapes, and their text.
 
 use std::fmt;
+use std::ops::Range;
 
 use crate::terminal::escape;
 use crate::text::format_integer;
@@ -35,16 +36,51 @@ pub(super) type Findings = Vec<(Verdict, String)>;
 /// The differences between two scrapes. It is displayed as a line for each, and a summary.
 #[derive(Debug)]
 pub struct Report {
-    /// Sorted by verdict.
-    lines: Findings,
+    /// The texts of all lines, one after the other.
+    text: String,
+    lines: Vec<Line>,
+    /// The number of lines in the sections that have ended.
+    sorted_lines: usize,
     /// The number of metrics in the old scrape.
     metrics: usize,
 }
 
+/// A line, as positions in the text of its report.
+#[derive(Debug)]
+struct Line {
+    verdict: Verdict,
+    subject: Range<usize>,
+    end: usize,
+}
+
 impl Report {
-    pub(super) fn new(mut lines: Findings, metrics: usize) -> Report {
-        lines.sort_by_key(|(verdict, _)| *verdict);
-        Report { lines, metrics }
+    pub(super) fn new(metrics: usize) -> Report {
+        Report { text: String::new(), lines: Vec::new(), sorted_lines: 0, metrics }
+    }
+
+    /// Adds a line about `subject`. The `description` may be empty.
+    pub(super) fn add(&mut self, verdict: Verdict, subject: &str, description: &str) {
+        let start = self.text.len();
+        self.text.push_str(subject);
+        let subject = start..self.text.len();
+        if !description.is_empty() {
+            self.text.push_str(": ");
+            self.text.push_str(description);
+        }
+        self.lines.push(Line { verdict, subject, end: self.text.len() });
+    }
+
+    /// Sorts the lines since the last call by their subjects. Among the lines of one verdict, they
+    /// follow those of earlier sections.
+    pub(super) fn end_section(&mut self) {
+        let text = self.text.as_bytes();
+        self.lines[self.sorted_lines..].sort_by_key(|line| &text[line.subject.clone()]);
+        self.sorted_lines = self.lines.len();
+    }
+
+    fn lines_with(&self, verdict: Verdict) -> impl Iterator<Item = &str> {
+        let lines = self.lines.iter().filter(move |line| line.verdict == verdict);
+        lines.map(|line| &self.text[line.subject.start..line.end])
     }
 
     /// Whether there is no difference at all, not even a new series or another spelling of a bound.
@@ -54,14 +90,17 @@ impl Report {
 
     /// Whether anything is gone or changed.
     pub fn is_breaking(&self) -> bool {
-        self.lines.iter().any(|(verdict, _)| *verdict >= Verdict::Changed)
+        self.lines.iter().any(|line| line.verdict >= Verdict::Changed)
     }
 }
 
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (verdict, text) in &self.lines {
-            writeln!(f, "{:<8} {}", verdict.name(), escape(text))?;
+        for verdict in [Verdict::New, Verdict::Note, Verdict::Changed, Verdict::Gone] {
+            let start = format!("{:<8} ", verdict.name());
+            for line in self.lines_with(verdict) {
+                writeln!(f, "{start}{}", escape(line))?;
+            }
         }
         let metrics = counted(self.metrics, "metric", "metrics");
         if self.is_empty() {
@@ -71,19 +110,23 @@ impl fmt::Display for Report {
             return writeln!(f, "\nNothing is gone or changed in {metrics}.");
         }
         let [gone, changed, new] = [Verdict::Gone, Verdict::Changed, Verdict::New]
-            .map(|verdict| self.lines.iter().filter(|line| line.0 == verdict).count() as u64)
+            .map(|verdict| self.lines_with(verdict).count() as u64)
             .map(format_integer);
         writeln!(f, "\nDifferences from {metrics}: {gone} gone, {changed} changed, {new} new.")
     }
 }
 
 pub(super) fn counted(count: usize, one: &str, many: &str) -> String {
-    format!("{} {}", format_integer(count as u64), if count == 1 { one } else { many })
+    format_integer(count as u64) + " " + if count == 1 { one } else { many }
 }
 
 /// Joins the texts of the first [`MAX_LISTED`] items.
 pub(super) fn list<T>(items: &[T], text: impl Fn(&T) -> String) -> String {
-    let listed = Vec::from_iter(items.iter().take(MAX_LISTED).map(text)).join(", ");
+    let mut listed = items.first().map(&text).unwrap_or_default();
+    for item in items.iter().take(MAX_LISTED).skip(1) {
+        listed.push_str(", ");
+        listed.push_str(&text(item));
+    }
     match items.len().saturating_sub(MAX_LISTED) {
         0 => listed,
         more => format!("{listed} and {} more", format_integer(more as u64)),
@@ -92,5 +135,8 @@ pub(super) fn list<T>(items: &[T], text: impl Fn(&T) -> String) -> String {
 
 /// Writes a label as in a query.
 pub(super) fn label(name: &str, value: &str) -> String {
+    if !value.contains(['\\', '"']) {
+        return [name, "=\"", value, "\""].concat();
+    }
     format!("{name}=\"{}\"", value.replace('\\', r"\\").replace('"', "\\\""))
 }

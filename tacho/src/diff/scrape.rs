@@ -38,7 +38,7 @@ impl Scrape {
     /// Fails if any part of `bytes` is invalid, or if they have no metrics.
     pub fn parse(bytes: &[u8]) -> anyhow::Result<Scrape> {
         let scrape = parse_any_format(bytes)?;
-        if scrape.samples.families.is_empty() && scrape.details.declared.is_empty() {
+        if scrape.samples.families.is_empty() && scrape.details.empty_families.is_empty() {
             bail!("it has no metrics; {ADVICE}");
         }
         Ok(scrape)
@@ -56,8 +56,7 @@ fn parse_any_format(bytes: &[u8]) -> anyhow::Result<Scrape> {
     let text = utf8(&bytes);
     let trimmed = text.trim_ascii();
     let start = String::from_utf8_lossy(&trimmed[..trimmed.len().min(START_BYTES)]);
-    let last_line = trimmed.rsplit(|&byte| byte == b'\n').next().unwrap_or_default();
-    let format = if last_line == b"# EOF" { PageFormat::OpenMetrics } else { PageFormat::Text };
+    let format = if ends_with_eof(trimmed) { PageFormat::OpenMetrics } else { PageFormat::Text };
 
     if start.starts_with(['{', '[']) {
         // A line of text also begins with a brace, if the name of its metric is quoted.
@@ -73,14 +72,19 @@ fn parse_any_format(bytes: &[u8]) -> anyhow::Result<Scrape> {
         Err(error) => error,
     };
     let is_binary = start.bytes().any(|byte| byte < b'\t');
-    if is_binary {
+    if start.starts_with("HTTP/") {
+        bail!("it begins with the headers of a response; save only the body");
+    } else if is_binary {
         bail!("it is neither text nor a complete scrape in protobuf; {ADVICE}");
     } else if start.starts_with('<') {
         bail!("it is not a scrape, but a page of HTML or XML; {ADVICE}");
-    } else if start.starts_with("HTTP/") {
-        bail!("it begins with the headers of a response; save only the body");
     }
     bail!("it is not a valid scrape: {error}")
+}
+
+/// Whether `text` has the last line of OpenMetrics.
+pub(super) fn ends_with_eof(text: &[u8]) -> bool {
+    text.trim_ascii().rsplit(|&byte| byte == b'\n').next() == Some(b"# EOF")
 }
 
 fn parse_as(format: PageFormat, bytes: &[u8]) -> Result<Scrape, SourceError> {

@@ -14,13 +14,14 @@ use tachometer::{
 };
 use test_support::loopback::refusing_address;
 use test_support::manual_engine;
+use test_support::push::fake::{FakeServer, send_text};
 use test_support::random::Random;
 use test_support::servers::edge_case_registry;
 
 use crate::common::command::{output, tacho};
 
 fn diff(old: impl AsRef<[u8]>, new: impl AsRef<[u8]>) -> Report {
-    compare(Scrape::parse(old.as_ref()).unwrap(), Scrape::parse(new.as_ref()).unwrap())
+    compare(&Scrape::parse(old.as_ref()).unwrap(), &Scrape::parse(new.as_ref()).unwrap())
 }
 
 /// Asserts the lines before the summary, with single spaces. `;` separates the lines of a scrape.
@@ -171,6 +172,15 @@ fn bounds_are_compared_as_numbers() {
 }
 
 #[test]
+fn a_histogram_has_only_the_samples_that_were_written() {
+    let whole = histogram("1 +Inf");
+    let uncounted = whole.replace(";h_count 0", "");
+    assert_lines(&whole, &histogram("1"), &[r#"gone h: le="+Inf""#]);
+    assert_lines(&whole, &uncounted, &["gone h: _count"]);
+    assert_lines(&uncounted, &whole, &["new h: _count"]);
+}
+
+#[test]
 fn a_summary_that_becomes_a_histogram_loses_its_quantiles() {
     let summary = r#"# TYPE h summary;h{quantile="0.5"} 0;h{quantile="1"} 0;h_sum 0;h_count 0"#;
     let expected = [
@@ -228,8 +238,8 @@ fn random_series(random: &mut Random) -> BTreeSet<String> {
         match pick(&["a", "a_total", "p_a", "h", "s", "u"]) {
             "h" => lines.extend([
                 format!("h_bucket{{{labels}le=\"{}\"}}", pick(&["1", "1.0000000000000002", "2"])),
-                format!("h_bucket{{{labels}le=\"+Inf\"}}"),
-                format!("h_count{{{labels}}}"),
+                format!("h_bucket{{{labels}le=\"{}\"}}", pick(&["+Inf", "+Inf", "2"])),
+                format!("h_{}{{{labels}}}", pick(&["count", "count", "sum"])),
             ]),
             "s" => {
                 let (name, label) =
@@ -355,6 +365,7 @@ fn protobuf_is_recognized_whichever_character_its_length_is() {
 fn what_is_not_a_scrape_is_described() {
     let [_, _, protobuf, _] = in_every_format(&manual_engine(&edge_case_registry()));
     let compressed = gzip(b"a 1\n");
+    let with_headers = [&b"HTTP/2 200\r\ncontent-encoding: gzip\r\n\r\n"[..], &compressed].concat();
     for (bytes, expected) in [
         (&b""[..], "it has no metrics"),
         (b"\xef\xbb\xbf\r\n", "it has no metrics"),
@@ -364,6 +375,7 @@ fn what_is_not_a_scrape_is_described() {
         (b"[]", "it is not a scrape"),
         (b"404 page not found\n", r#"line 1: expected a metric name, found "404 page"#),
         (b"HTTP/1.1 200 OK\r\n\r\na 1\n", "the headers of a response"),
+        (&with_headers, "the headers of a response"),
         (b"a 1\nb{x=\"1", "line 2: "),
         (&protobuf[..protobuf.len() - 1], "neither text nor a complete scrape in protobuf"),
         (&compressed[..compressed.len() - 1], "corrupt or was cut off"),
@@ -401,8 +413,8 @@ fn the_command_prints_the_example_of_the_manual() {
          # TYPE lag_seconds histogram;lag_seconds_bucket{{le=\"+Inf\"}} 1;{}",
         histogram("1.0 +Inf")
     );
-    let old = old + ";lag_seconds_count 1";
     for (name, text) in [("old.txt", old), ("new.txt", new)] {
+        let text = text + ";lag_seconds_count 1";
         let text = text.replace(";h_", ";batch_size_").replace(" h ", " batch_size ");
         std::fs::write(folder.path().join(name), text.replace(';', "\n")).unwrap();
     }
@@ -432,6 +444,11 @@ fn the_command_scrapes_urls_and_names_what_it_cannot_read() {
         std::fs::write(folder.path().join(name), text).unwrap();
     }
 
+    let truncating = FakeServer::with_handler("127.0.0.1:0", |_, stream| {
+        let head = "HTTP/1.1 200 OK\r\nContent-Type: application/openmetrics-text\r\n";
+        send_text(stream, &format!("{head}Content-Length: 8\r\n\r\nlevel 1\n"));
+    });
+
     let (kept, health) = ("in 1 metric.", format!("http://{open}/health"));
     for (arguments, code, expected) in [
         (format!("old:1 {open}"), 0, kept),
@@ -447,6 +464,7 @@ fn the_command_scrapes_urls_and_names_what_it_cannot_read() {
         ),
         (format!("{health} old:1"), 2, &format!("cannot read {health}: it is not a scrape")),
         (format!("old:1 {refusing}"), 2, &format!("cannot read http://{refusing}/metrics")),
+        (format!("{} old:1", truncating.url()), 2, "it may have been cut off"),
         ("old:1 empty".to_owned(), 2, "cannot read empty: it has no metrics"),
         ("absent.txt old:1".to_owned(), 2, "cannot read absent.txt: No such file"),
         ("- -".to_owned(), 2, "only one scrape can be standard input"),

@@ -21,7 +21,7 @@ fn assert_same_series(old: &str, listener: &Listener) {
         client.send(format!("GET /metrics HTTP/1.1\r\nHost: test\r\nAccept: {accept}\r\n\r\n"));
         let new = client.read_response().body;
         let [before, after] = [old, &new].map(|page| Scrape::parse(page.as_bytes()).unwrap());
-        let report = compare(before, after);
+        let report = compare(&before, &after);
         assert!(report.is_empty(), "with {accept}:\n{report}\n{old}\n{new}");
     }
 }
