@@ -68,14 +68,6 @@ impl Bundle {
             && (unused.series.is_empty() || unused.series.iter().any(is_shared))
     }
 
-    #[cfg(feature = "derive")]
-    pub(crate) fn without_alerts(mut self) -> Bundle {
-        for series in &mut self.series {
-            series.remove_alerts();
-        }
-        self
-    }
-
     /// Returns the name of the bundle's struct, such as `RaftMetrics`.
     pub fn name(&self) -> &'static str {
         self.name

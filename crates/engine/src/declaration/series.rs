@@ -432,12 +432,6 @@ impl Series {
         self.0.combined.or(lowest).or(highest_state)
     }
 
-    #[cfg(feature = "derive")]
-    pub(super) fn remove_alerts(&mut self) {
-        self.0.alerts.clear();
-        self.0.steps.clear();
-    }
-
     pub(super) fn remove_absence_alerts(&mut self) {
         self.0.alerts.retain(|alert| !alert.expression().starts_with("absent("));
     }

@@ -18,9 +18,9 @@ use tachometer_kernel::keep_plugin_loaded;
 /// [`Registry::global`](crate::Registry::global).
 ///
 /// The struct is registered at its first use. Until then, an engine on that registry exports its
-/// series at zero, except for summaries. Those zeros give way to any other metric of the same name,
-/// and the struct's alerts are not evaluated. The zeros appear on Linux, Android, the BSDs,
-/// illumos, Windows and Apple's systems, but not on WebAssembly.
+/// series at zero, except for summaries and histograms with computed buckets. Those zeros give way
+/// to any other metric of the same name, and the struct's alerts are not evaluated. The zeros appear
+/// on Linux, Android, the BSDs, illumos, Windows and Apple's systems, but not on WebAssembly.
 ///
 /// Using the struct does not keep the registry from being [configured](crate::Registry::configure).
 ///
@@ -28,9 +28,9 @@ use tachometer_kernel::keep_plugin_loaded;
 /// glibc, `dlclose` therefore leaves it loaded. Elsewhere, do not unload it.
 ///
 /// ```
-/// use tachometer::{Counter, Engine, Metrics};
+/// use tachometer::{Counter, Engine};
 ///
-/// #[derive(Metrics)]
+/// #[derive(tachometer::Metrics)]
 /// struct LogMetrics {
 ///     /// Entries committed.
 ///     commits: Counter,
@@ -75,8 +75,9 @@ macro_rules! global {
 
 /// The type of a `static` that [`global!`](crate::global) declares. It dereferences to the struct.
 ///
-/// If another metric has taken one of the struct's names, an error is logged and that field's
-/// updates are not exported. [`Metrics::register`] returns the error instead.
+/// If another metric has taken one of the struct's names, or a field's computed buckets are invalid,
+/// an error is logged and that field's updates are not exported. [`Metrics::register`] returns the
+/// error instead.
 ///
 /// The first use allocates, so a global allocator must record in plain `static` handles.
 ///

@@ -14,6 +14,7 @@ use crate::registry::{declare_once, declare_unused};
 use crate::{Buckets, Error, Kind, MetricBuilder, Registry, Unit};
 use std::collections::BTreeSet;
 use tachometer_kernel::sync::fork_lock::ForkLock;
+use tachometer_model::definition::is_histogram;
 
 /// A struct of metrics. Implement it with `#[derive(Metrics)]`, whose documentation lists the types
 /// of field and the attributes.
@@ -22,9 +23,9 @@ use tachometer_kernel::sync::fork_lock::ForkLock;
 /// it implements [`Unregister`](crate::Unregister).
 ///
 /// ```
-/// use tachometer::{Counter, Metrics, Registry};
+/// use tachometer::{Counter, Metrics as _, Registry};
 ///
-/// #[derive(Metrics)]
+/// #[derive(tachometer::Metrics)]
 /// #[metrics(prefix = "log")]
 /// struct LogMetrics {
 ///     /// Entries committed.
@@ -37,9 +38,8 @@ use tachometer_kernel::sync::fork_lock::ForkLock;
 /// # Ok::<(), tachometer::Error>(())
 /// ```
 ///
-/// If your own struct is called `Metrics`, write `#[derive(tachometer::Metrics)]` instead of
-/// importing the name. In other modules, `use tachometer::Metrics as _;` provides these methods.
-#[diagnostic::on_unimplemented(note = "write `#[derive(Metrics)]` before `{Self}`")]
+/// Importing the trait `as _` leaves the name `Metrics` free for a struct of your own.
+#[diagnostic::on_unimplemented(note = "write `#[derive(tachometer::Metrics)]` before `{Self}`")]
 pub trait Metrics: MetricField {
     #[doc(hidden)]
     const STRUCT: &'static Struct;
@@ -58,12 +58,12 @@ pub trait Metrics: MetricField {
 
     /// Like [`register`](Metrics::register), but replaces the struct's prefix with `prefix`, also
     /// in its panels and alerts, and passes each metric through `adjust`. Unless `prefix` is empty,
-    /// an underscore separates it from the names.
+    /// an underscore separates it from the names. Only histograms take buckets.
     ///
     /// ```
-    /// use tachometer::{Buckets, FloatHistogram, Metrics, Registry};
+    /// use tachometer::{Buckets, FloatHistogram, Metrics as _, Registry};
     ///
-    /// #[derive(Metrics)]
+    /// #[derive(tachometer::Metrics)]
     /// struct MeshMetrics {
     ///     /// Scores of peers.
     ///     score: FloatHistogram,
@@ -96,7 +96,8 @@ pub trait Metrics: MetricField {
 
     /// Returns the declaration with the prefix of [`register_as`](Metrics::register_as).
     fn declaration_as(prefix: &str) -> Bundle {
-        declare(Self::STRUCT, &as_prefix(prefix), "")
+        let is_used = true;
+        declare(Self::STRUCT, &as_prefix(prefix), "", is_used)
     }
 }
 
@@ -129,16 +130,20 @@ impl Entry {
         self.field.label_names(self.leaf).iter().map(|name| (*name).to_owned()).collect()
     }
 
-    /// Returns the kind of the series, and the settings that they are registered with.
-    fn settings(&self) -> (Kind, Options) {
+    /// Returns the settings that are constants, which excludes computed buckets.
+    fn constant_options(&self) -> Options {
         let Field { unit, buckets, precision, limit, expire_after, .. } = *self.field;
         let unit = unit.unwrap_or(Unit::None);
-        let buckets = match self.field.computed_buckets {
-            Some(compute) => Buckets::computed(&compute()),
-            None => buckets.map_or(Buckets::Auto, Buckets::Fixed),
-        };
-        let mut options =
-            Options { unit, buckets, precision, limit, expire_after, ..Options::DEFAULT };
+        let buckets = buckets.map_or(Buckets::Auto, Buckets::Fixed);
+        Options { unit, buckets, precision, limit, expire_after, ..Options::DEFAULT }
+    }
+
+    /// Returns the kind of the series, and the settings that they are registered with.
+    fn settings(&self) -> (Kind, Options) {
+        let mut options = self.constant_options();
+        if let Some(compute) = self.field.computed_buckets {
+            options.buckets = Buckets::computed(&compute());
+        }
         (self.kind(&mut options), options)
     }
 
@@ -219,7 +224,11 @@ fn register_all(
     let mut metrics = Vec::with_capacity(entries.len());
     let mut existed = Vec::with_capacity(entries.len());
     for entry in &entries {
-        let metric = adjust(entry.builder(registry));
+        let mut metric = adjust(entry.builder(registry));
+        if !is_histogram(entry.leaf.kind) {
+            // The caller may pass the same buckets to every metric.
+            metric.options.buckets = Buckets::Auto;
+        }
         existed.push(entry.check(metric.clone())?);
         metrics.push(metric);
     }
@@ -257,7 +266,13 @@ pub(super) fn register_global(owner: &'static Struct, address: usize) -> Result<
                 let (name, owner) = (&entry.name, owner.name);
                 let message = format!("the metric {name:?} of `{owner}` is not exported: {error}");
                 log_message(Level::Error, message);
-                let handle = entry.register(entry.builder(&Registry::new()))?;
+                let unexported = Registry::new();
+                let mut metric = entry.builder(&unexported);
+                if entry.field.computed_buckets.is_some() {
+                    // The compiler has not checked these bounds, so they may be the cause.
+                    metric.options.buckets = Buckets::Fixed(&[1.0]);
+                }
+                let handle = entry.register(metric)?;
                 // Once it has ended, a family discards its updates instead of counting them as
                 // overflow.
                 handle.unregister();
@@ -273,10 +288,16 @@ pub(super) fn register_global(owner: &'static Struct, address: usize) -> Result<
 /// [placeholders](crate::registry::giving_way), and declares its panels.
 ///
 /// A placeholder that is refused is not an error. The struct's first use logs any that matters.
+///
+/// No expression of the application runs here, because it may need its component to have started.
 pub(super) fn register_placeholders(owner: &'static Struct, address: usize) {
     let adoptable = Registry::global().with_precedence(GivesWay::ToAll(Some(address)));
     let replaceable = Registry::global().with_precedence(GivesWay::ToAll(None));
     let prefix = as_prefix(owner.prefix);
+    let is_used = false;
+    if !declare_unused(&adoptable, declare(owner, &prefix, "", is_used)) {
+        return;
+    }
     for entry in entries(owner, &prefix) {
         if entry.leaf.has_peaks {
             let _ = entry.builder(&replaceable).gauge();
@@ -284,31 +305,34 @@ pub(super) fn register_placeholders(owner: &'static Struct, address: usize) {
                 let name = format!("{}_{suffix}", entry.name);
                 let _ = replaceable.gauge(&name, &peak_help(&entry.name, suffix));
             }
-        } else if entry.leaf.kind != Kind::Summary {
+        } else if entry.leaf.kind != Kind::Summary && entry.field.computed_buckets.is_none() {
             // A summary has no quantiles to show yet, and could not give way.
             let _ = entry.register(entry.global_builder(&adoptable));
         }
     }
-    declare_unused(&adoptable, declare(owner, &prefix, ""));
 }
 
 fn add_declaration(owner: &'static Struct, registry: &Registry, prefix: &Text) {
     let source = (std::ptr::from_ref(owner).addr(), prefix.as_str());
-    declare_once(registry, source, || declare(owner, prefix, ""));
+    let is_used = true;
+    declare_once(registry, source, || declare(owner, prefix, "", is_used));
 }
 
-/// Returns the declaration of `owner` under `prefix`, with its own series in `section`.
+/// Returns the declaration of `owner` under `prefix`, with its own series in `section`. Unless the
+/// struct `is_used`, that has only the default panels, and no alerts or computed buckets.
 ///
 /// A nested struct is declared by itself and then appended, because its expressions are written
 /// with its own prefix.
-fn declare(owner: &'static Struct, prefix: &Text, section: &str) -> Bundle {
+fn declare(owner: &'static Struct, prefix: &Text, section: &str, is_used: bool) -> Bundle {
     let without_prefix = |name: &str| keep(name.strip_prefix(prefix.as_str()).unwrap_or(name));
     let (mut series, mut nested_series) = (Vec::new(), Vec::new());
     for field in owner.fields {
         match &field.shape {
             Shape::Metric(leaf) => {
                 let entry = Entry::new(field, leaf, owner, prefix);
-                let (kind, mut options) = entry.settings();
+                let mut options =
+                    if is_used { entry.settings().1 } else { entry.constant_options() };
+                let kind = entry.kind(&mut options);
                 if leaf.is_timing && kind == Kind::FloatHistogram {
                     // The panel shows seconds even if the name has no suffix.
                     options.unit = Unit::Seconds;
@@ -318,14 +342,14 @@ fn declare(owner: &'static Struct, prefix: &Text, section: &str) -> Bundle {
                     .with_settings(entry.keys(), options)
                     .of(kind, leaf.labels);
                 series.push(match field.panel {
-                    Some(panel) => panel(declared),
-                    None => declared,
+                    Some(panel) if is_used => panel(declared),
+                    _ => declared,
                 });
             }
             Shape::Nested(nested) => {
                 let section = if nested.title.is_empty() { field.identifier } else { nested.title };
                 let prefix = field.nested_prefix(nested, prefix);
-                nested_series.extend(declare(nested, &prefix, section).series);
+                nested_series.extend(declare(nested, &prefix, section, is_used).series);
             }
         }
     }

@@ -312,15 +312,20 @@ pub fn declare_bundle(registry: &Registry, bundle: &Bundle) {
     });
 }
 
-/// Lists `bundle` in [`Registry::bundles`] without its alerts, until it is declared in full.
+/// Lists `bundle`, which has no alerts, in [`Registry::bundles`] until it is declared in full.
+///
+/// Returns `false` if its struct has already been registered with alerts, which its series at zero
+/// could fire.
 #[cfg(feature = "derive")]
-pub(crate) fn declare_unused(registry: &Registry, bundle: Bundle) {
-    let bundle = Arc::new(bundle.without_alerts());
+pub(crate) fn declare_unused(registry: &Registry, bundle: Bundle) -> bool {
+    let bundle = Arc::new(bundle);
     registry.inner.with_tables(|tables| {
         if !tables.unused_bundles.contains(&bundle) {
-            tables.unused_bundles.push(bundle);
+            tables.unused_bundles.push(bundle.clone());
         }
-    });
+        let mut registered = tables.bundles.iter().filter(|other| other.supersedes(&bundle));
+        registered.all(|other| other.alerts().next().is_none())
+    })
 }
 
 /// Calls [`declare_bundle`], but builds the declaration only once for each `source` and `prefix`.

@@ -51,6 +51,22 @@ fn the_caller_chooses_the_prefix_and_buckets() {
 }
 
 #[test]
+fn buckets_for_all_metrics_apply_to_the_histograms() {
+    #[derive(Metrics)]
+    struct Mixed {
+        calls: Counter,
+        spent: renamed::FloatCounter,
+        lag: renamed::Summary,
+        depth: renamed::PeakGauge,
+        wait: Timing,
+    }
+    let registry = Registry::new();
+    Mixed::register_as(&registry, "", |metric| metric.buckets(Buckets::Fixed(&[7.0]))).unwrap();
+    let expected = ["spent_total 0", r#"wait_seconds_bucket{le="7.0"} 0"#];
+    assert_has(&manual_engine(&registry), &expected);
+}
+
+#[test]
 fn a_bad_choice_adds_no_metric() {
     let registry = Registry::new();
     let engine = manual_engine(&registry);
@@ -99,6 +115,30 @@ mod own_name {
         let registry = renamed::Registry::new();
         Metrics::register(&registry).unwrap().calls.inc();
         crate::assert_has(&test_support::manual_engine(&registry), &["calls_total 1"]);
+    }
+}
+
+/// The form that the manual teaches.
+#[deny(unused_imports)]
+mod own_names {
+    use renamed::{Counter, FamilyOf, Metrics as _, Registry};
+
+    #[derive(renamed::Labels)]
+    struct Labels {
+        shard: u8,
+    }
+
+    #[derive(renamed::Metrics)]
+    struct Metrics {
+        calls: FamilyOf<Counter, Labels>,
+    }
+
+    #[test]
+    fn structs_can_have_the_names_of_the_traits() {
+        let registry = Registry::new();
+        Metrics::register(&registry).unwrap().calls.at(Labels { shard: 1 }).inc();
+        let expected = [r#"calls_total{shard="1"} 1"#];
+        crate::assert_has(&test_support::manual_engine(&registry), &expected);
     }
 }
 

@@ -6,7 +6,9 @@ use renamed::rules::AlertState;
 use renamed::{
     Counter, Encoder as _, Engine, EnumFamily, FamilyOf, Gauge, Labels, ManualClock, Metrics,
     Monitor, OpenMetricsEncoder, Precision, Registry, RegistrySettings, SummarySettings, Timing,
+    Unregister as _,
 };
+use std::sync::OnceLock;
 use std::time::Duration;
 use test_support::{manual_engine, manual_engine_with_clock, run_isolated};
 
@@ -62,6 +64,71 @@ fn alerts_are_evaluated_from_the_first_use() {
         PROPOSER.proposals.inc();
         assert_eq!(firing(), 1);
         assert_eq!(titles(), ["proposer"]);
+    });
+}
+
+#[test]
+fn zeros_do_not_fire_the_alerts_of_an_unregistered_struct() {
+    #[derive(Metrics)]
+    struct Wallet {
+        #[metrics(alert(Alert::when_beyond("OutOfFunds", "balance", Bound::Below(1.0))))]
+        balance: Gauge,
+    }
+    run_isolated(|| {
+        link_global!(WALLET: Wallet);
+        Wallet::register(Registry::global()).unwrap().unregister();
+        let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
+        let monitor = Monitor::builder().manual(&clock).start_without_listener().unwrap();
+        for _ in 0..5 {
+            clock.advance(Duration::from_secs(1));
+            monitor.engine().refresh();
+        }
+        assert_eq!(monitor.rules().unwrap().read(|rules| rules.count(AlertState::Firing)), 0);
+    });
+}
+
+#[test]
+fn attributes_are_evaluated_at_the_first_use() {
+    static LIMIT: OnceLock<f64> = OnceLock::new();
+    fn limit() -> f64 {
+        *LIMIT.get().expect("the component has started")
+    }
+    #[derive(Metrics)]
+    #[metrics(prefix = "late")]
+    struct Late {
+        #[metrics(alert(Alert::when_beyond("Shallow", "late_depth", Bound::Below(limit()))))]
+        depth: Gauge,
+        #[metrics(buckets = || [limit()])]
+        wait: Timing,
+    }
+    assert_logs(&[], || {
+        link_global!(LATE: Late);
+        let engine = manual_engine(Registry::global());
+        assert_eq!(samples_of(&engine, "late_"), ["late_depth 0"]);
+        LIMIT.set(7.0).unwrap();
+        LATE.wait.record(Duration::from_secs(1));
+        assert_has(&engine, &["late_depth 0", r#"late_wait_seconds_bucket{le="7.0"} 1"#]);
+        assert_eq!(Registry::global().bundles()[0].alerts().count(), 1);
+    });
+}
+
+#[test]
+fn invalid_computed_bounds_cost_only_their_own_metric() {
+    #[derive(Metrics)]
+    #[metrics(prefix = "odd")]
+    struct Odd {
+        calls: Counter,
+        #[metrics(buckets = || [2.0, 1.0])]
+        wait: Timing,
+        #[metrics(buckets = || [f64::NAN], labels = ["shard"])]
+        cost: FamilyOf<renamed::FloatHistogram, u8>,
+    }
+    assert_logs(&[r#""odd_wait_seconds" of `Odd` is not exported"#, "\"odd_cost\""], || {
+        link_global!(ODD: Odd);
+        ODD.calls.inc();
+        ODD.wait.record(Duration::from_secs(1));
+        ODD.cost.at(1).record(1.0);
+        assert_eq!(samples_of(&manual_engine(Registry::global()), "odd_"), ["odd_calls_total 1"]);
     });
 }
 
