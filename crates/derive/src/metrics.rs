@@ -229,9 +229,21 @@ fn describe(
     })
 }
 
-/// Recognizes a function for bounds that is called as in other libraries.
+/// Recognizes bounds that are written as in other libraries.
 fn check_bucket_arguments(list: &Expr) -> Result<()> {
-    let list = if let Expr::Reference(reference) = list { &reference.expr } else { list };
+    let allocates = match list {
+        Expr::Reference(reference) => return check_bucket_arguments(&reference.expr),
+        Expr::Macro(call) => call.mac.path.is_ident("vec"),
+        Expr::MethodCall(call) if call.method == "unwrap" || call.method == "expect" => {
+            return check_bucket_arguments(&call.receiver);
+        }
+        Expr::MethodCall(call) => call.method == "to_vec" || call.method == "collect",
+        _ => false,
+    };
+    if allocates {
+        let message = "a `Vec` is not a constant; use an array, or write `buckets = || …`";
+        return Err(Error::new_spanned(list, message));
+    }
     let Expr::Call(call) = list else { return Ok(()) };
     let Expr::Path(function) = &*call.func else { return Ok(()) };
     let Some(last) = function.path.segments.last() else { return Ok(()) };
@@ -297,8 +309,10 @@ fn option(value: Option<TokenStream>) -> TokenStream {
 /// Returns a `'static` slice of the elements of `list`, which is an array or a slice.
 fn slice(list: &Expr, element: TokenStream) -> TokenStream {
     let list = if let Expr::Reference(reference) = list { &reference.expr } else { list };
+    // A value of the wrong type is then reported where it is written.
+    let reference = quote_spanned!(generated_at(list.span())=> &#list);
     quote!({
-        const __LIST: &[#element] = &#list;
+        const __LIST: &[#element] = #reference;
         __LIST
     })
 }
