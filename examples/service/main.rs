@@ -22,10 +22,10 @@ use std::error::Error;
 use std::time::{Duration, Instant};
 
 use tachometer::rules::RuleFile;
-use tachometer::{Counter, FamilyOf, Labels, Metrics, Monitor, Registry, Timing};
+use tachometer::{Counter, FamilyOf, Metrics as _, Monitor, Registry, Timing};
 
 /// The service's order metrics. Each has a panel on the dashboard.
-#[derive(Metrics)]
+#[derive(tachometer::Metrics)]
 #[metrics(prefix = "orders", title = "Orders")]
 struct OrderMetrics {
     /// Orders by shop.
@@ -39,7 +39,7 @@ struct OrderMetrics {
 }
 
 /// The labels of an order.
-#[derive(Labels)]
+#[derive(tachometer::Labels)]
 struct Origin<'a> {
     shop: &'a str,
 }

@@ -1,9 +1,9 @@
 //! Generated from docs/tutorial.md by `the_tutorial_is_one_program`.
 
 use std::time::Duration;
-use tachometer::{Counter, Engine, IntGauge, Listener, Metrics, Registry, Timing};
+use tachometer::{Counter, Engine, IntGauge, Listener, Metrics as _, Registry, Timing};
 
-#[derive(Metrics)]
+#[derive(tachometer::Metrics)]
 #[metrics(prefix = "log")]
 struct LogMetrics {
     /// Entries committed.

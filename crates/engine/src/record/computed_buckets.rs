@@ -42,9 +42,9 @@ pub const fn linear_buckets<const N: usize>(start: f64, width: f64) -> [f64; N] 
 /// Powers cannot be computed in a constant, so a field takes these bounds from a closure:
 ///
 /// ```
-/// use tachometer::{Metrics, Timing, powf_buckets};
+/// use tachometer::{Timing, powf_buckets};
 ///
-/// #[derive(Metrics)]
+/// #[derive(tachometer::Metrics)]
 /// struct MeshMetrics {
 ///     /// Duration of a heartbeat.
 ///     #[metrics(buckets = || powf_buckets(0.001, 1.5, 20))]

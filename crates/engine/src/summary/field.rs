@@ -33,9 +33,9 @@ use tachometer_support::sync::ForkLock;
 ///
 /// ```
 /// use std::time::Duration;
-/// use tachometer::{Metrics, Registry, SummaryFamily};
+/// use tachometer::{Metrics as _, Registry, SummaryFamily};
 ///
-/// #[derive(Metrics)]
+/// #[derive(tachometer::Metrics)]
 /// struct StoreMetrics {
 ///     /// Duration of a query.
 ///     #[metrics(labels = ["table"], quantiles = [0.5, 0.99])]

@@ -37,12 +37,12 @@ use std::sync::Arc;
 ///
 /// ```
 /// use std::net::IpAddr;
-/// use tachometer::{Counter, FamilyOf, Labels, Metrics};
+/// use tachometer::{Counter, FamilyOf};
 ///
-/// #[derive(Labels)]
+/// #[derive(tachometer::Labels)]
 /// struct Request<'a> { client: IpAddr, table: &'a str }
 ///
-/// #[derive(Metrics)]
+/// #[derive(tachometer::Metrics)]
 /// struct StoreMetrics {
 ///     /// Reads.
 ///     reads: FamilyOf<Counter, Request<'static>>,
