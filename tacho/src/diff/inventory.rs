@@ -7,6 +7,7 @@ use foldhash::fast::RandomState;
 use tachometer_engine::columns::HistogramExt as _;
 use tachometer_source::{PageFormat, Sample, SampleFamily, SampleKind, SampleValue};
 
+use super::in_parallel;
 use super::scrape::Scrape;
 
 /// The names, types and labels of a scrape's series, without their values.
@@ -148,27 +149,30 @@ impl<'a> Inventory<'a> {
             let families = samples.families.iter().filter(|family| is_distribution(family.kind));
             wholes.extend(families.map(|family| family.name.as_str()));
         }
-        scrapes.map(|Scrape { format, samples, details }| {
-            let capacity = samples.families.len();
-            let mut inventory = Inventory {
-                format: *format,
-                metrics: Vec::with_capacity(capacity),
-                indexes: HashMap::with_capacity_and_hasher(capacity, RandomState::default()),
-            };
-            for family in &samples.families {
-                inventory.add_family(family, &wholes);
+        in_parallel(scrapes, |scrape| Inventory::of(scrape, &wholes))
+    }
+
+    fn of(scrape: &'a Scrape, wholes: &Wholes<'_>) -> Inventory<'a> {
+        let Scrape { format, samples, details } = scrape;
+        let capacity = samples.families.len();
+        let mut inventory = Inventory {
+            format: *format,
+            metrics: Vec::with_capacity(capacity),
+            indexes: HashMap::with_capacity_and_hasher(capacity, RandomState::default()),
+        };
+        for family in &samples.families {
+            inventory.add_family(family, wholes);
+        }
+        for (name, kind) in &details.empty_families {
+            if whole_of(name, wholes).is_none() {
+                inventory.add_declaration(name, *kind);
             }
-            for (name, kind) in &details.empty_families {
-                if whole_of(name, &wholes).is_none() {
-                    inventory.add_declaration(name, *kind);
-                }
-            }
-            for (name, texts) in &details.spellings {
-                inventory.add_spellings(name, texts);
-            }
-            inventory.metrics.iter_mut().for_each(Metric::sort);
-            inventory
-        })
+        }
+        for (name, texts) in &details.spellings {
+            inventory.add_spellings(name, texts);
+        }
+        inventory.metrics.iter_mut().for_each(Metric::sort);
+        inventory
     }
 
     pub fn index_of(&self, name: &str) -> Option<usize> {

@@ -69,14 +69,19 @@ fn print_differences(args: &DiffArgs) -> anyhow::Result<Report> {
         let scrape = bytes.and_then(|bytes| Scrape::parse(&bytes));
         scrape.with_context(|| format!("cannot read {}", escape(&input.to_string())))
     };
-    let (old, new) = thread::scope(|scope| {
-        let new = scope.spawn(|| read(&args.new));
-        (read(&args.old), new.join().unwrap_or_else(|panic| resume_unwind(panic)))
-    });
+    let [old, new] = in_parallel([args.old.as_path(), args.new.as_path()], read);
     let scrapes = (old?, new?);
     let report = compare(&scrapes.0, &scrapes.1);
     // The process is about to end, and freeing each label would take about as long as comparing it.
     std::mem::forget(scrapes);
     terminal::print(&report.to_string())?;
     Ok(report)
+}
+
+/// Calls `work` for the old and the new input at the same time.
+fn in_parallel<T: Send, R: Send>([old, new]: [T; 2], work: impl Fn(T) -> R + Sync) -> [R; 2] {
+    thread::scope(|scope| {
+        let new = scope.spawn(|| work(new));
+        [work(old), new.join().unwrap_or_else(|panic| resume_unwind(panic))]
+    })
 }

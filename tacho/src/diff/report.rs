@@ -96,10 +96,12 @@ impl Report {
 
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        // Checking the bytes once is much quicker than escaping each line.
+        let is_plain = self.text.bytes().all(|byte| matches!(byte, b' '..=b'~'));
         for verdict in [Verdict::New, Verdict::Note, Verdict::Changed, Verdict::Gone] {
             let start = format!("{:<8} ", verdict.name());
             for line in self.lines_with(verdict) {
-                writeln!(f, "{start}{}", escape(line))?;
+                writeln!(f, "{start}{}", if is_plain { line.into() } else { escape(line) })?;
             }
         }
         let metrics = counted(self.metrics, "metric", "metrics");
