@@ -1,16 +1,16 @@
 //! Generated from docs/coming-from.md by `the_guides_ports_are_tests`.
 
 use std::time::Duration;
-use tachometer::{ClientLibrary, Engine, Labels, Listener, Metrics, Registry};
+use tachometer::{ClientLibrary, Engine, Listener, Metrics as _, Registry};
 use tachometer::{Counter, FamilyOf, Gauge, IntHistogram, SummaryFamily};
 
-#[derive(Labels)]
+#[derive(tachometer::Labels)]
 struct Request<'a> {
     status: &'a str,
     rpc_service: Option<&'a str>, // "rpc.service", which some call sites omit
 }
 
-#[derive(Metrics)]
+#[derive(tachometer::Metrics)]
 #[metrics(prefix = "ingress", suffixes = false)]
 struct IngressMetrics {
     /// Requests received.

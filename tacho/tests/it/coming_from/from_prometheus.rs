@@ -1,10 +1,10 @@
 //! Generated from docs/coming-from.md by `the_guides_ports_are_tests`.
 
 use std::time::Duration;
-use tachometer::{Buckets, ClientLibrary, Engine, Listener, Metrics, Registry};
+use tachometer::{Buckets, ClientLibrary, Engine, Listener, Metrics as _, Registry};
 use tachometer::{Counter, FamilyOf, IntGauge, IntHistogram, Timing, exponential_buckets};
 
-#[derive(Metrics)]
+#[derive(tachometer::Metrics)]
 #[metrics(prefix = "store", suffixes = false)]
 struct StoreMetrics {
     /// Blocks loaded.

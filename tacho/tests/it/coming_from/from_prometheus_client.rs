@@ -1,30 +1,30 @@
 //! Generated from docs/coming-from.md by `the_guides_ports_are_tests`.
 
 use std::time::Duration;
-use tachometer::{Buckets, ClientLibrary, Engine, Labels, Listener, Metrics, Registry};
+use tachometer::{Buckets, ClientLibrary, Engine, Listener, Metrics as _, Registry};
 use tachometer::{Counter, FamilyOf, FloatHistogram, IntGauge, Timing, powf_buckets};
 
-#[derive(Labels, Clone, Copy)]
+#[derive(tachometer::Labels, Clone, Copy)]
 #[metrics(rename_all = "verbatim")]
 enum Reason {
     BadScore,
     IPLimit,
 }
 
-#[derive(Labels)]
+#[derive(tachometer::Labels)]
 #[metrics(start_at_zero = false)] // needed if all labels are enums or booleans
 struct Cause {
     reason: Reason,
 }
 
-#[derive(Labels)]
+#[derive(tachometer::Labels)]
 struct Removal<'a> {
     topic: &'a str,
     #[metrics(flatten)]
     cause: Cause,
 }
 
-#[derive(Metrics)]
+#[derive(tachometer::Metrics)]
 struct MeshMetrics {
     /// Peers in the mesh.
     peers: IntGauge,

@@ -1,25 +1,25 @@
 //! Generated from docs/coming-from.md by `the_guides_ports_are_tests`.
 
 use std::time::Duration;
-use tachometer::{ClientLibrary, Engine, Labels, Listener, Metrics, Registry};
+use tachometer::{ClientLibrary, Engine, Listener, Metrics as _, Registry};
 use tachometer::{Counter, FamilyOf, IntGauge, IntHistogram, Timing, Unit, exponential_buckets};
 
 /// The bounds of vise's `Buckets::LATENCIES`.
 const LATENCIES: &[f64] = &[0.001, 0.005, 0.025, 0.1, 0.25, 1.0, 5.0, 30.0, 120.0];
 
-#[derive(Labels, Clone, Copy)]
+#[derive(tachometer::Labels, Clone, Copy)]
 enum Stage {
     Execute,
     WriteBack,
 }
 
-#[derive(Labels)]
+#[derive(tachometer::Labels)]
 #[metrics(start_at_zero = false)] // needed if all labels are enums or booleans
 struct StageLabels {
     stage: Stage,
 }
 
-#[derive(Metrics)]
+#[derive(tachometer::Metrics)]
 #[metrics(prefix = "batch", suffixes = false)]
 struct BatchMetrics {
     /// Batches sealed.
