@@ -7,10 +7,12 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::time::Duration;
 
+use serde_json::json;
 use tachometer::query::{Answer, MatchOp, Matcher, Query, Settings, Source};
+use tachometer::rules::RuleFile;
 use tachometer_query::is_stale;
 
-use super::format_time;
+use super::{format_time, rule_file};
 use crate::time::to_ms;
 
 /// A panic that the process outlived by more than this did not end it.
@@ -27,6 +29,8 @@ const LOOKBACK_MS: i64 = 300_000;
 const RUNNING: &str = "sum(raft_running{remainder=\"\"} or raft_groups{condition=\"all\"} \
                        - ignoring (condition) raft_groups{condition=\"stopped\"})";
 const FAILED: &str = "sum(raft_failed)";
+/// The series from which the dashboard reads the endings. Its `ending.js` has the same name.
+const ENDED: &str = "tacho:process_ended:timestamp_seconds";
 
 /// How a process ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -102,6 +106,23 @@ impl fmt::Display for Ending {
         }
         Ok(())
     }
+}
+
+/// Returns a file with a rule for each named ending, which records its manner and its time.
+pub(super) fn recording_rules(endings: &[(String, Ending)]) -> anyhow::Result<Option<RuleFile>> {
+    let mut rules = Vec::new();
+    for (name, ending) in endings {
+        let time = match ending.manner {
+            Manner::Panicked(time) => time,
+            _ => ending.time,
+        };
+        rules.push(json!({
+            "record": ENDED,
+            "expr": format!("vector({})", time.as_secs_f64()),
+            "labels": { "history": name, "how": ending.manner.name() },
+        }));
+    }
+    rule_file("endings", rules)
 }
 
 /// Returns the time of the first snapshot that counts a panic shortly before `end_ms`.

@@ -206,8 +206,8 @@ impl HistoryServer {
             contents;
         let to = contents.last_at_work;
         let mut ends = Vec::new();
-        for (name, ending) in endings {
-            ends.push(HistoryEnd { name, time: ending.last_at_work.min(to) });
+        for (name, ending) in &endings {
+            ends.push(HistoryEnd { name: name.clone(), time: ending.last_at_work.min(to) });
         }
         let metric_names = source.label_values("__name__", &[], to_ms(from), to_ms(to))?;
         let mut bundles = bundles::from_catalogue(&metric_names);
@@ -233,6 +233,7 @@ impl HistoryServer {
         let start = if files.is_empty() { to } else { to.saturating_sub(REPLAY_SPAN).max(from) };
         files.push(stored_alert_rules);
         files.extend(early_end::alert_rules(early_ends, contents.to - to)?);
+        files.extend(ending::recording_rules(&endings)?);
         recorded.apply_expected_latency(&mut files);
         bundles.extend(bundles::from_metadata(&source, &bundles));
 
