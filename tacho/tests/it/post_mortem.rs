@@ -15,7 +15,7 @@ use crate::common::scrape::get;
 use crate::diagnose::{diagnose, faults};
 
 /// Runs the leaders of two partitions, of which one has a slow disk. Then `ending` follows.
-fn write_history(directory: &Path, ending: &str) {
+pub fn write_history(directory: &Path, ending: &str) {
     let registry = Registry::new();
     let start = |topic| {
         let scope = registry.scope([("topic", topic), ("partition", "1")]).expect("labels");

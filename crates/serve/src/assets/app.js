@@ -2,11 +2,13 @@
 
 import { Live, ask } from "./api.js";
 import { ALERTS_PER_RULE, forget, showAlerts, troubled } from "./alerts.js";
-import { describesService, groups, hasData, inventory, layOut, panelsOf } from "./bundles.js";
+import { describesService, groups, hasData, inventory, lacksMetrics, layOut, panelsOf } from "./bundles.js";
 import { NodeTable, throughput } from "./cluster.js";
 import { byId, colour, make, say } from "./dom.js";
-import { explore } from "./explore.js";
+import { showEndings } from "./ending.js";
+import { explore, suggestQuery } from "./explore.js";
 import { resetExtent, shownRange } from "./extent.js";
+import { PanelSearch } from "./find.js";
 import { clock, lasting, moment } from "./format.js";
 import { loadGroups, showSearch, startSearch, useBundles } from "./groups.js";
 import { happened } from "./happened.js";
@@ -16,6 +18,7 @@ import { Panel } from "./panel.js";
 import { view } from "./plan.js";
 import { showRange, startRange } from "./range.js";
 import { GroupTable, sharesSeries } from "./rows.js";
+import { showSections, startSections } from "./sections.js";
 import { findOperations } from "./slowest.js";
 import { isConsensus } from "./split.js";
 import { applyTheme, begin, change, follow, state, switchTheme } from "./state.js";
@@ -268,7 +271,7 @@ function showState() {
   if (last !== null) showHealth(last, name === "live" || name === "past");
   // Not part of the status: who has the page read to him does not want each second told.
   const old = isPast() ? `${lasting(Date.now() / 1000 - last.time)} ago` : `${lasting(age)} old`;
-  say(byId("age"), ["past", "stale", "gone"].includes(name) ? old : "");
+  say(byId("age"), last !== null && ["past", "stale", "gone"].includes(name) ? old : "");
   const element = byId("stale");
   element.hidden = banner === "";
   say(element, banner);
@@ -349,11 +352,18 @@ async function build({ hasRoles = false } = {}) {
     const states = panelsOf(all).find(({ metric }) => metric === VALIDATOR_STATE && known.names.includes(metric))?.states;
     validatorTable = states?.length ? new ValidatorTable(states) : null;
     const tables = [validatorTable, nodeTable].filter(Boolean).map(({ element }) => element);
-    const cluster = tables.length ? [make("div", { class: "cluster" }, ...tables, rolesProblem, ...totals)] : [];
+    const overview = panelsOf(all).filter(({ isInOverview }) => isInOverview);
+    const column = [...tables, ...tables.length ? [rolesProblem] : [], ...totals, ...overview.filter(({ isBelowTable }) => isBelowTable).map(place)];
+    const cluster = column.length ? [make("div", { class: "cluster" }, ...column)] : [];
     targetCount = hasTargets(known) ? new TargetCount() : null;
     const targets = targetCount ? [targetCount.element] : [];
-    byId("staged").replaceChildren(...targets, ...cluster, ...panelsOf(all).filter(({ isInOverview }) => isInOverview).map(place));
+    byId("staged").replaceChildren(...targets, ...cluster, ...overview.filter(({ isBelowTable }) => !isBelowTable).map(place));
     byId("happened").replaceChildren(place(happened(known.names)));
+    byId("welcome").hidden = !lacksMetrics(known, all);
+    showEndings(known.names, last.time);
+    showSections([byId("overview"), byId("ask"), ...byId("panels").children]);
+    panelSearch.use(all);
+    suggestQuery(panelsOf(all), known.names);
     exploring.run();
     document.querySelector(".panel.wide")?.scrollIntoView({ block: "nearest" });
     showState();
@@ -385,6 +395,9 @@ exploring.show();
 startRange(() => clockOf().now);
 showFilters();
 startSearch();
+startSections();
+const panelSearch = new PanelSearch(place, remove);
+panelSearch.show();
 
 follow((changed) => {
   if (changed.has("theme")) {
@@ -397,6 +410,7 @@ follow((changed) => {
     for (const panel of panels.values()) panel.arrange();
     soon();
   }
+  if (changed.has("find")) panelSearch.show();
   if (changed.has("query")) { exploring.show(); exploring.run(); }
 });
 
@@ -423,7 +437,7 @@ byId("link").addEventListener("click", async () => {
 });
 document.addEventListener("visibilitychange", () => { if (document.hidden) soon(); else reload(); });
 document.body.addEventListener("click", (event) => {
-  if (event.target.matches?.(".skip")) { event.preventDefault(); byId("panels").focus(); }
+  if (event.target.matches?.(".skip")) { event.preventDefault(); byId(state.find.trim() ? "matches" : "panels").focus(); }
 });
 
 const live = new Live(() => {

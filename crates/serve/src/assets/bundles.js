@@ -2,7 +2,8 @@
 
 import { ask } from "./api.js";
 import { addBand } from "./bands.js";
-import { make } from "./dom.js";
+import { make, prose } from "./dom.js";
+import { ENDED } from "./ending.js";
 import { counted } from "./format.js";
 import { sharesSeries } from "./rows.js";
 import { change, state } from "./state.js";
@@ -16,9 +17,12 @@ const HEADLINES = 12;
 const STAGED_HEIGHT = 250;
 const PLAIN_HEIGHT = 400;
 /** Metrics that every process has, which do not describe the service. */
-const COMMON = /^(tachometer|process)_/;
+const COMMON = /^(tachometer|process)[_:]/;
 /** The metrics of monitoring itself. */
-const MONITORING = /^tachometer_/;
+const MONITORING = /^tachometer[_:]/;
+
+/** The throughput and the latency of a chain, which are shown beside its validators. */
+const CHAIN = ["hotstuff_transactions_committed_total", "hotstuff_block_commit_duration_seconds"];
 
 const UNITS = [[/_seconds(_total)?$/, "seconds"], [/_bytes(_total)?$/, "bytes"], [/_ratio$/, "ratio"]];
 
@@ -39,6 +43,14 @@ function made(metric, { type, help, unit }) {
   }
   const expression = type === "counter" ? `rate(${metric}[$window])` : metric;
   return { ...base, kind: "lines", targets: [{ expression, legend: "" }] };
+}
+
+/** Charts a Unix time as its age, because it would otherwise read as some 20,000 days. A time of 0 stands for "never". */
+function withAge(panel) {
+  const isTimestamp = ({ expression }) => /^[\w:]+[_:]timestamp_seconds$/.test(expression);
+  if (!panel.targets.some(isTimestamp) || panel.targets.slice(0, panel.thresholds.length).some(isTimestamp)) return panel;
+  const targets = panel.targets.map((target) => isTimestamp(target) ? { ...target, expression: `time() - (${target.expression} > 0)` } : target);
+  return { ...panel, targets, question: `${panel.question} The chart shows the timestamp's age.`.trim() };
 }
 
 /** The bundles that every process has. */
@@ -72,11 +84,23 @@ function sectionsOf(panels, words = 1, rest = "") {
   ];
 }
 
+let hasDataNow = hasData([]);
+
+/** Whether a panel reads any metric of the latest inventory. */
+export const isEverRecorded = (panel) => hasDataNow(panel);
+
 /** Loads the bundles, and the metadata and names of all metrics. Unless `isStrict`, it goes on without the last two. */
 export async function inventory(isStrict = false) {
   const optional = (path, fallback) => isStrict ? ask(path) : ask(path).catch(() => fallback);
-  const [bundles, metadata, names] = await Promise.all([ask("bundles"), optional("metadata", {}), optional("label/__name__/values", [])]);
-  return { bundles, metadata, names };
+  const [bundles, metadata, names] = await Promise.all([ask("bundles"), optional("metadata", {}), optional("label/__name__/values", null)]);
+  hasDataNow = hasData(names ?? []);
+  return { bundles, metadata, names: names ?? [], hasNames: names !== null };
+}
+
+/** Whether the application is known to have no metrics beyond those of every process. */
+export function lacksMetrics({ hasNames }, all) {
+  const own = panelsOf(all.filter(({ isUndeclared }) => isUndeclared)).filter(({ metric }) => !COMMON.test(metric));
+  return hasNames && own.length === 0 && !all.some(describesService);
 }
 
 /** All groups of panels: those of the service, then those of its process, of idle bundles and of monitoring itself. */
@@ -98,7 +122,7 @@ export function groups({ bundles, metadata, names }) {
         declared.add(panel.metric);
         // A source such as etcd has only some of a bundle's metrics. The other panels stay in their collapsed sections.
         const headline = panel.headline && !isMinor && isCharted(panel) && !(hasOnlyRows && panel.metric === "raft_node_state");
-        return { ...panel, headline, bundle: bundle.title, companions: panel.kind === "timeline" && headline ? extra : undefined };
+        return { ...withAge(panel), headline, bundle: bundle.title, companions: panel.kind === "timeline" && headline ? extra : undefined };
       }),
     }));
     // What nobody records here, an event store's panels beside a Raft cluster's, stays folded up behind the others.
@@ -130,8 +154,8 @@ export function groups({ bundles, metadata, names }) {
   panelsOf(out).forEach(banded);
   for (const [metric, about] of [...known].sort(([a], [b]) => a.localeCompare(b))) {
     const name = about.type === "counter" && names.includes(`${metric}_total`) ? `${metric}_total` : metric;
-    if (declared.has(name) || about.type === "info" || /^ALERTS(_FOR_STATE)?$/.test(name)) continue;
-    others.push(banded(made(name, about)));
+    if (declared.has(name) || about.type === "info" || name === ENDED || /^ALERTS(_FOR_STATE)?$/.test(name)) continue;
+    others.push(banded(withAge(made(name, about))));
   }
   const described = out.filter(describesService);
   const own = others.filter(({ metric }) => !COMMON.test(metric));
@@ -151,8 +175,8 @@ export function groups({ bundles, metadata, names }) {
 export const panelsOf = (all) => all.flatMap(({ sections }) => sections).flatMap(({ panels }) => panels);
 
 /**
- * Marks the panels that are shown with the alerts, and that `layOut` leaves out: an event store's ingestion, and the latencies that
- * have stages, or else a Raft cluster's commit latency.
+ * Marks the panels that are shown with the alerts, and that `layOut` leaves out: an event store's ingestion, a chain's throughput and
+ * latency, and the latencies that have stages, or else a Raft cluster's commit latency.
  */
 function markOverview(all, names) {
   const hasStages = ({ metric, kind }) => {
@@ -162,6 +186,10 @@ function markOverview(all, names) {
   const headlines = panelsOf(all).filter(({ headline }) => headline);
   const ingestions = all.map(({ ingestion }) => ingestion);
   for (const panel of headlines.filter(({ metric }) => ingestions.includes(metric))) panel.isInOverview = true;
+  for (const panel of panelsOf(all).filter(({ metric }) => CHAIN.includes(metric)).filter(hasData(names))) {
+    const layout = panel.kind === "heatmap" ? { height: STAGED_HEIGHT } : { isBelowTable: true };
+    Object.assign(panel, { headline: true, isInOverview: true }, layout);
+  }
   for (const panel of headlines.filter(hasStages)) {
     Object.assign(panel, { isInOverview: true, height: STAGED_HEIGHT, question: `${panel.question} Click a time to see the stages.`.trim() });
   }
@@ -203,7 +231,7 @@ export function layOut(all, place, onOpen) {
       return { fold, unfold };
     }).filter(Boolean);
     out.push(make("section", { class: "group", "data-bundle": group.id, "aria-label": group.title },
-      make("h2", {}, group.title), make("p", { class: "help" }, group.isIdle ? `Nothing recorded yet. ${group.help}` : group.help), grid,
+      make("h2", {}, group.title), make("p", { class: "help" }, ...prose(group.isIdle ? `Nothing recorded yet. ${group.help}` : group.help)), grid,
       make("div", { class: "folds" }, ...sections.map(({ fold }) => fold))));
     for (const { fold, unfold } of sections) if (fold.open) unfold();
   }

@@ -1,6 +1,6 @@
 // What all charts share: the frame of times that values stand in, axes, cursor, thresholds; and the chart of lines.
 
-import { timeLabels, valueLabels, valueTicks } from "./axes.js";
+import { timeLabels, valueTicks } from "./axes.js";
 import { colour, make, seriesColour } from "./dom.js";
 import { inUnit } from "./format.js";
 
@@ -114,7 +114,7 @@ const timeSpace = (u, axis, from, to, size) => {
 };
 
 export const timeAxis = () => ({
-  stroke: () => colour("quiet"), font: FONT, size: 26, gap: 4, space: timeSpace,
+  stroke: () => colour("quiet"), font: FONT, size: 26, gap: 8, space: timeSpace,
   grid: { stroke: () => colour("grid"), width: 1 }, ticks: { show: false },
   values: (u, times) => timeLabels(times),
 });
@@ -128,12 +128,27 @@ function axisWidth({ ctx }, labels) {
   return Math.max(62, ...widths);
 }
 
-export const valueAxis = (unit) => ({
-  stroke: () => colour("quiet"), font: FONT, size: axisWidth, gap: 6, space: 32,
-  grid: { stroke: () => colour("grid"), width: 1 }, ticks: { show: false },
-  splits: (u, axis, low, high, step) => valueTicks(low, high, step),
-  values: (u, values) => valueLabels(values, unit),
-});
+/** The least distance between the ticks of a value axis, in pixels. */
+const TICK_SPACE = 30;
+
+/** An axis with the ticks that `ticksOf(u, low, high, least)` returns. `least` is the shortest step for which there is room. */
+export function valueAxis(ticksOf) {
+  let ticks = [];
+  return {
+    stroke: () => colour("quiet"), font: FONT, size: axisWidth, gap: 6, space: TICK_SPACE,
+    grid: { stroke: () => colour("grid"), width: 1 }, ticks: { show: false },
+    splits: (u, axis, low, high, step, space) => {
+      ticks = ticksOf(u, low, high, step * TICK_SPACE / space);
+      return ticks.map(({ value }) => value);
+    },
+    values: () => ticks.map(({ label }) => label),
+  };
+}
+
+/** Whether a chart counts things, such as terms or bytes. */
+function isWhole({ data }, unit) {
+  return ["number", "bytes"].includes(unit) && data.slice(1).every((values) => values.every((value) => Number.isInteger(value ?? 0)));
+}
 
 /** What severities look like. */
 export const severityColour = (severity) => {
@@ -147,6 +162,7 @@ export function drawThresholds(u, thresholds, unit, place = (value) => value) {
   ctx.save();
   ctx.font = `${11 * scale}px system-ui, sans-serif`;
   ctx.textAlign = "right";
+  ctx.textBaseline = "alphabetic";
   const drawn = new Set();
   for (const { operator, value, severity } of thresholds) {
     const at = place(value);
@@ -289,8 +305,8 @@ export function drawLines(chart, frame, rows, span, only = null) {
   const edges = banded.flatMap(({ band }) => band);
   const build = (base) => ({
     ...base,
-    scales: { x: { time: true }, y: { range: (u, low, high) => bounds(low, high, thresholds) } },
-    axes: [timeAxis(), valueAxis(panel.unit)],
+    scales: { x: { time: true }, y: { range: (u, low, high) => bounds(low, high, thresholds, panel.unit) } },
+    axes: [timeAxis(), valueAxis((u, low, high, least) => valueTicks(low, high, least, panel.unit, isWhole(u, panel.unit)))],
     series: [{}, ...rows.map((row, index) => ({
       stroke: () => seriesColour(index), width: 1.75, spanGaps: false, dash: row.isWatched ? [6, 3] : undefined,
       points: { show: false }, show: !isAlone || row.key === only,
@@ -305,7 +321,7 @@ export function drawLines(chart, frame, rows, span, only = null) {
 }
 
 /** From zero where that is near; with thresholds that are near. */
-function bounds(low, high, thresholds) {
+function bounds(low, high, thresholds, unit) {
   if (low === null || high === null || !Number.isFinite(low) || !Number.isFinite(high)) return [0, 1];
   let from = low;
   let to = high;
@@ -314,7 +330,11 @@ function bounds(low, high, thresholds) {
     if (value > to && (to >= value / 8 || to === 0)) to = value * 1.08;
     if (value < from) from = value;
   }
-  if (to - from <= Math.abs(to) * ROUNDING) return from === 0 ? [0, 1] : from > 0 ? [0, to * 1.5] : [from * 1.5, Math.max(0, -from)];
+  if (to - from <= Math.abs(to) * ROUNDING) {
+    if (from <= 0) return from === 0 ? [0, 1] : [from * 1.5, -from];
+    // The axis of a share has no tick above 100 %.
+    return [0, unit === "ratio" && to <= 1 ? Math.min(to * 1.5, 1.06) : to * 1.5];
+  }
   const room = (to - from) * 0.06;
   return [from === 0 ? 0 : from - room, to + room];
 }

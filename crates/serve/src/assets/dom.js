@@ -44,6 +44,17 @@ export function notes(answers) {
 
 export const byId = (id) => document.getElementById(id);
 
+/** Moves the focus to `input` when `key` is pressed outside of any text field. */
+export function onShortcut(key, input) {
+  addEventListener("keydown", (event) => {
+    const isTyping = /^(input|textarea|select)$/i.test(document.activeElement?.tagName ?? "");
+    if (event.key !== key || isTyping || event.ctrlKey || event.metaKey || event.altKey) return;
+    event.preventDefault();
+    input.focus();
+    input.select();
+  });
+}
+
 /** Sets a text, only if it is another one: screen readers read what changes. */
 export function say(element, text) {
   const shown = harmless(text);

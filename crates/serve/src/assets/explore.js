@@ -1,13 +1,21 @@
 // The query box: an expression, and what it finds: a chart of its range and a table of its latest values.
 
 import { answer as ask } from "./api.js";
-import { byId, failure, make, notes } from "./dom.js";
+import { byId, failure, make, notes, onShortcut } from "./dom.js";
 import { inUnit, named, telling } from "./format.js";
 import { completes } from "./complete.js";
 import { change, state } from "./state.js";
 
 /** Rows of the table. */
 const ROWS = 50;
+
+/** Shows a query of one of the `panels` as the placeholder, so that it has a result. `names` are the metrics that have series. */
+export function suggestQuery(panels, names) {
+  const recorded = panels.filter(({ metric, type }) => ["counter", "gauge"].includes(type) && names.includes(metric));
+  const headlines = recorded.filter(({ headline }) => headline);
+  const { metric = "time()", type } = headlines.find((panel) => panel.type === "counter") ?? headlines[0] ?? recorded[0] ?? {};
+  byId("query").placeholder = type === "counter" ? `rate(${metric}[1m])` : metric;
+}
 
 /** `place(panel)` makes the element of a panel, `remove(element)` takes it back. */
 export function explore(place, remove, onNew) {
@@ -28,6 +36,9 @@ export function explore(place, remove, onNew) {
   const table = (data) => {
     if (data.resultType === "scalar" || data.resultType === "string") {
       return make("p", { class: "result" }, String(data.result[1]));
+    }
+    if (data.result.length === 0) {
+      return make("p", { class: "table quiet" }, "No series matches now. Check the names and labels, or widen the window of a rate.");
     }
     const names = telling(data.result.map(({ metric }) => metric));
     const columns = names.length ? names : ["series"];
@@ -52,7 +63,7 @@ export function explore(place, remove, onNew) {
     const text = state.query.trim();
     if (!text) return;
     answer.hidden = false;
-    answer.append(make("p", { class: "quiet", role: "status" }, "…"));
+    answer.append(make("p", { class: "quiet", role: "status" }, "Loading…"));
     try {
       const found = await ask("query", { query: text });
       const { data } = found;
@@ -62,7 +73,7 @@ export function explore(place, remove, onNew) {
       const isChart = data.resultType === "scalar" || (data.resultType === "vector" && !data.result[0]?.histogram);
       const isCells = data.resultType === "vector" && count > 0 && data.result[0].histogram;
       const close = make("button", { type: "button", class: "close", onclick: () => { input.value = ""; change({ query: "" }); } }, "Close");
-      const heading = make("p", { class: "found", role: "status" }, `${count} ${count === 1 ? "series" : "series"}`, close);
+      const heading = make("p", { class: "found", role: "status" }, `${count.toLocaleString("en")} series`, close);
       const parts = [heading, notes([found]) ?? ""];
       if (isChart) {
         shown = place({
@@ -103,13 +114,6 @@ export function explore(place, remove, onNew) {
     if (input.value === state.query) run();
     else change({ query: input.value });
   });
-  addEventListener("keydown", (event) => {
-    const typing = /^(input|textarea|select)$/i.test(document.activeElement?.tagName ?? "");
-    if (event.key === "/" && !typing && !event.ctrlKey && !event.metaKey && !event.altKey) {
-      event.preventDefault();
-      input.focus();
-      input.select();
-    }
-  });
+  onShortcut("/", input);
   return { run, tick, show() { if (input.value !== state.query) input.value = state.query; } };
 }

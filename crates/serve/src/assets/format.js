@@ -1,57 +1,43 @@
 // Numbers, times and names, as people read them.
 
-import { labelName } from "./nodes.js";
+import { PEERS, REPORTERS, groupLabels, labelName } from "./nodes.js";
 
-const PREFIXES = [[1e12, "T"], [1e9, "G"], [1e6, "M"], [1e3, "k"]];
+/** The scales of each unit, from the smallest: the lowest value that uses it, its size, its suffix, and the most decimals of a value. */
+const NUMBER = [[0, 1, "", 2], [1e4, 1e3, " k", 2], [1e6, 1e6, " M", 2], [1e9, 1e9, " G", 2], [1e12, 1e12, " T", 2]];
+const BYTES = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"].map((name, power) => [power && 1024 ** power, 1024 ** power, ` ${name}`, power && 2]);
+const perSecond = (scales) => scales.map(([from, size, suffix, decimals]) => [from, size, `${suffix}/s`, decimals]);
+const SCALES = new Map([
+  ["seconds", [
+    [0, 1, " s", 0], [Number.MIN_VALUE, 1e-9, " ns", 0], [1e-6, 1e-6, " µs", 2], [1e-3, 1e-3, " ms", 2], [1, 1, " s", 2],
+    [120, 60, " min", 1], [7200, 3600, " h", 1], [172_800, 86_400, " d", 1],
+  ]],
+  ["bytes", BYTES],
+  ["bytes_per_second", perSecond(BYTES)],
+  ["ratio", [[0, 0.01, " %", 2]]],
+  ["per_second", perSecond(NUMBER)],
+]);
 
-/** A number with at most `most` decimals, or fewer if it is large, and then `extra` more. */
-function digits(value, most, extra) {
-  const size = Math.abs(value);
-  const places = (size >= 100 ? 0 : size >= 10 ? Math.min(1, most) : most) + extra;
-  return Number(value.toFixed(places)).toLocaleString("en", { maximumFractionDigits: places });
+/**
+ * The scale in which a value is written, such as milliseconds or MiB.
+ * @param {number} value
+ * @param {string} unit
+ * @returns {{ size: number, suffix: string, decimals: number }}
+ */
+export function scaleOf(value, unit) {
+  const [, size, suffix, decimals] = (SCALES.get(unit) ?? NUMBER).findLast(([from]) => Math.abs(value) >= from);
+  return { size, suffix, decimals };
 }
 
-function plain(value, extra) {
-  const size = Math.abs(value);
-  if (size !== 0 && size < 0.01) return value.toPrecision(2 + extra);
-  if (size < 10_000) return digits(value, 2, extra);
-  for (const [scale, prefix] of PREFIXES) {
-    if (size >= scale) return `${digits(value / scale, 2, extra)} ${prefix}`;
-  }
-  return digits(value, 2, extra);
-}
-
-function seconds(value, extra) {
-  const size = Math.abs(value);
-  if (size === 0) return "0 s";
-  if (size < 1e-6) return `${digits(value * 1e9, 0, extra)} ns`;
-  if (size < 1e-3) return `${digits(value * 1e6, 2, extra)} µs`;
-  if (size < 1) return `${digits(value * 1e3, 2, extra)} ms`;
-  if (size < 120) return `${digits(value, 2, extra)} s`;
-  if (size < 7200) return `${digits(value / 60, 1, extra)} min`;
-  if (size < 172_800) return `${digits(value / 3600, 1, extra)} h`;
-  return `${digits(value / 86_400, 1, extra)} d`;
-}
-
-function bytes(value, extra) {
-  const names = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
-  let at = 0;
-  while (Math.abs(value) >= 1024 && at < names.length - 1) { value /= 1024; at += 1; }
-  return `${digits(value, at === 0 ? 0 : 2, extra)} ${names[at]}`;
-}
-
-/** A value in a panel's unit, with about three significant digits and `extra` more. */
-export function inUnit(value, unit, extra = 0) {
+/** A value in a panel's unit, with about three significant digits. */
+export function inUnit(value, unit) {
   if (value === null || value === undefined || Number.isNaN(value)) return "–";
   if (!Number.isFinite(value)) return value > 0 ? "∞" : "−∞";
-  switch (unit) {
-    case "seconds": return seconds(value, extra);
-    case "bytes": return bytes(value, extra);
-    case "bytes_per_second": return `${bytes(value, extra)}/s`;
-    case "ratio": return `${digits(value * 100, 2, extra)} %`;
-    case "per_second": return `${plain(value, extra)}/s`;
-    default: return plain(value, extra);
-  }
+  const { size, suffix, decimals } = scaleOf(value, unit);
+  const scaled = value / size;
+  const magnitude = Math.abs(scaled);
+  if (magnitude < 0.01 && decimals > 0) return `${Number(scaled.toPrecision(2))}${suffix}`;
+  const places = magnitude >= 100 ? 0 : magnitude >= 10 ? Math.min(1, decimals) : decimals;
+  return `${Number(scaled.toFixed(places)).toLocaleString("en", { maximumFractionDigits: places })}${suffix}`;
 }
 
 /** A number with its noun: "1 group", "1,000 groups". */
@@ -95,23 +81,47 @@ export function telling(all) {
   return [...names].filter((name) => new Set(all.map((labels) => labels[name])).size > 1).sort();
 }
 
-/** What a series is called: by its target's legend, or by the labels in which it differs from the others. */
-export function named(labels, legend, differing, fallback, nameOf = labelName) {
-  const names = differing.filter((name) => name !== "remainder" || !isPlainRemainder(labels));
-  const fill = (_, name) => labels[name] ?? "";
-  if (legend) {
-    const text = legend.replace(/\{\{\s*(\w+)\s*\}\}/g, fill);
-    const others = names.filter((name) => name !== "__name__" && labels[name] && !text.includes(labels[name]));
-    return others.length ? `${text} ${others.map((name) => labels[name]).join(" ")}` : text;
-  }
-  const present = names.filter((name) => labels[name] !== undefined);
-  // A node's report on itself needs to name it only once.
-  const shown = present.filter((name) => name !== "replica" || !present.includes("node") || labels.node !== labels.replica);
-  const parts = shown.map((name) => {
-    const isObvious = ["__name__", "alertname"].includes(name) || (name === "group" && /\D/.test(labels[name]));
-    return isObvious ? labels[name] : `${nameOf(name, shown)} ${labels[name]}`;
+const PLACEHOLDER = /\{\{\s*(\w+)\s*\}\}/g;
+
+/** Fills in a target's legend. A number says nothing alone, so it gets its label's name unless the legend has words of its own. */
+function filledIn(legend, labels, nameOf) {
+  const hasWords = /\p{L}/u.test(legend.replace(PLACEHOLDER, ""));
+  return legend.replace(PLACEHOLDER, (_, name) => {
+    const value = labels[name] ?? "";
+    return !hasWords && /^\d+$/.test(value) ? `${nameOf(name, [])} ${value}` : value;
   });
-  return parts.join(" · ") || labels.__name__ || fallback;
+}
+
+/**
+ * What a series is called: by its target's legend, and by the other labels in which it differs from the others. `nameOf` replaces the
+ * dashboard's words for labels, and turns off their rewording.
+ */
+export function named(labels, legend, differing, fallback, nameOf = undefined) {
+  const word = nameOf ?? labelName;
+  const inLegend = [...(legend ?? "").matchAll(PLACEHOLDER)].map(([, name]) => name);
+  const isNeeded = (name) => {
+    if (name === "remainder" && isPlainRemainder(labels)) return false;
+    return labels[name] !== undefined && !inLegend.includes(name) && !(legend && name === "__name__");
+  };
+  const describe = (name) => {
+    const isObvious = ["__name__", "alertname"].includes(name) || (name === "group" && /\D/.test(labels[name]));
+    return isObvious ? labels[name] : `${word(name)} ${labels[name]}`;
+  };
+  const names = differing.filter(isNeeded);
+  const parts = new Map(names.map((name) => [name, describe(name)]));
+  if (legend) parts.set("", filledIn(legend, labels, word));
+
+  // A series about a peer has two nodes, and must say which one recorded it.
+  const subjects = labelName("replica") === "node" ? [...PEERS, "node"] : PEERS;
+  const subject = subjects.find((name) => names.includes(name) || inLegend.includes(name));
+  const reporter = REPORTERS.find((name) => name !== subject && names.includes(name));
+  const about = inLegend.includes(subject) ? "" : subject;
+  if (subject && reporter && !nameOf) {
+    if (labels[subject] !== labels[reporter]) parts.set(about, `${parts.get(about)} seen by ${parts.get(reporter)}`);
+    parts.delete(reporter);
+  }
+  const order = new Set(["", "__name__", ...groupLabels(), ...names]);
+  return [...order].map((name) => parts.get(name)).filter(Boolean).join(" · ") || labels.__name__ || fallback;
 }
 
 const SEVERITY_SYNONYMS = new Map([["failing", "page"], ["error", "critical"], ["warn", "warning"], ["none", "info"]]);

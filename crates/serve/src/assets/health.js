@@ -1,17 +1,27 @@
 // The health card. It shows the process's own status, unless that claims more than is known.
 
 import { byId, make } from "./dom.js";
-import { counted, usualSeverity } from "./format.js";
+import { usualSeverity } from "./format.js";
 
-/** The maximum number of monitoring problems that are listed. */
-const DEGRADATIONS = 3;
+/** The maximum number of monitoring problems, and of failed checks, that are listed. */
+const LISTED = 3;
 
-const total = (causes, state) => causes.flatMap(({ rules }) => rules).reduce((sum, rule) => sum + rule[state], 0);
+/** The start of a report's reason, which lists the unhealthy components. `describe_unhealthy` in the alerting crate writes it. */
+const COMPONENT_LIST = /^.* (?:has a warning|has a critical problem|is failing)(?:; |$)/;
+
+/** What a report has to say beyond the chips of its components and the rows of alerts: its own reason, and the checks that fail. */
+function reasonOf({ why, components = [] }) {
+  const unhealthy = components.filter(({ state }) => !["healthy", "unknown"].includes(state));
+  const rest = unhealthy.length ? why?.replace(COMPONENT_LIST, "") : why?.replace(/^; /, "");
+  const checks = unhealthy.flatMap(({ issues = [] }) => issues).filter(({ check }) => check).map(({ what }) => what);
+  const more = checks.length > LISTED ? `and ${checks.length - LISTED} more` : "";
+  return [rest, ...checks.slice(0, LISTED), more].filter(Boolean).join("; ");
+}
 
 /** The status to show, and its reason. `isCurrent` is false while the page receives no fresh data. */
 function verdict({ health, causes }, isCurrent) {
   if (!["ok", "healthy", "degraded"].includes(health.status)) {
-    return [["warning", "critical"].includes(health.status) ? health.status : "failing", health.why ?? ""];
+    return [["warning", "critical"].includes(health.status) ? health.status : "failing", reasonOf(health)];
   }
   if (!isCurrent) return ["unknown", "There is no current data."];
   if (!causes) return ["unknown", "The alerts cannot be read."];
@@ -19,12 +29,11 @@ function verdict({ health, causes }, isCurrent) {
   const firing = causes.filter(({ state, severity }) => state === "firing" && usualSeverity(severity) !== "info");
   if (!health.rules && firing.length) {
     const isCritical = firing.some(({ severity }) => ["page", "critical"].includes(usualSeverity(severity)));
-    return [isCritical ? "critical" : "warning", `${counted(total(firing, "firing"), "alert")} firing.`];
+    return [isCritical ? "critical" : "warning", ""];
   }
   if (health.status === "degraded" || health.degraded?.length) return ["degraded", "Monitoring is impaired, so problems may go unnoticed."];
-  const pending = total(causes, "pending");
-  if (pending) return ["pending", `${counted(pending, "alert")} will fire if the condition persists.`];
-  return ["healthy", "No problems were found."];
+  if (causes.some(({ rules }) => rules.some(({ pending }) => pending))) return ["pending", "An alert will fire if its condition persists."];
+  return ["healthy", ""];
 }
 
 function chip({ name, state, issues = [], pending = [], checks = [] }) {
@@ -46,14 +55,14 @@ export function showHealth(tick, isCurrent) {
   element.dataset.shown = signature;
   element.className = `health ${status}`;
   element.dataset.status = status;
-  const problems = degraded.slice(0, DEGRADATIONS).map((what) => make("li", {}, what));
-  if (degraded.length > DEGRADATIONS) problems.push(make("li", {}, `and ${degraded.length - DEGRADATIONS} more`));
+  const problems = degraded.slice(0, LISTED).map((what) => make("li", {}, what));
+  if (degraded.length > LISTED) problems.push(make("li", {}, `and ${degraded.length - LISTED} more`));
   element.replaceChildren(
     make("h2", {}, make("span", { class: "dot", "aria-hidden": "true" }), make("span", { role: "status" }, status)),
+    components.length ? make("ul", { class: "chips", "aria-label": "Components" }, ...components) : "",
     make("p", { class: "why" }, why),
     problems.length ? make("ul", { class: "degraded", "aria-label": "Monitoring problems" }, ...problems) : "",
-    unchecked.length ? make("details", { class: "unchecked quiet" }, make("summary", {}, `${counted(unchecked.length, "thing")} not checked`),
+    unchecked.length ? make("details", { class: "unchecked quiet" }, make("summary", {}, `Not checked (${unchecked.length})`),
       make("ul", {}, ...unchecked.map((what) => make("li", {}, what)))) : "",
-    components.length ? make("ul", { class: "chips", "aria-label": "Components" }, ...components) : "",
   );
 }

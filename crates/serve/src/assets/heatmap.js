@@ -1,6 +1,7 @@
 // Heat maps: where values lie over time, from the buckets of a histogram, with a mark at each quantile.
 
-import { drawThresholds, isReplaced, timeAxis } from "./chart.js";
+import { valueTicks } from "./axes.js";
+import { drawThresholds, isReplaced, timeAxis, valueAxis } from "./chart.js";
 import { colour } from "./dom.js";
 import { inUnit } from "./format.js";
 
@@ -82,9 +83,10 @@ export class Columns {
 /** Round values between two logarithms, for the axis. */
 function ticks(low, high, unit) {
   const base = unit === "bytes" ? 1024 : 10;
-  const steps = unit === "bytes" ? [1, 4, 16, 64, 256] : [1, 2, 5];
+  // From the finest to the coarsest. Each is about evenly spaced.
+  const choices = unit === "bytes" ? [[1, 4, 16, 64, 256], [1, 32], [1]] : [[1, 2, 5], [1, 3], [1]];
   const octave = Math.log2(base);
-  for (const chosen of [steps, steps.filter((step, index) => index % 2 === 0), [1]]) {
+  for (const chosen of choices) {
     const found = [];
     for (let power = Math.floor(low / octave); power <= Math.ceil(high / octave); power += 1) {
       for (const step of chosen) {
@@ -95,6 +97,14 @@ function ticks(low, high, unit) {
     if (found.length <= 6 || chosen.length === 1) return found.filter((_, index) => index % Math.ceil(found.length / 7) === 0);
   }
   return [];
+}
+
+/** The ticks between two logarithms. A range of about an octave may have no round value, and gets the ticks of a linear axis. */
+function logarithmicTicks(low, high, unit) {
+  const round = ticks(low, high, unit);
+  if (round.length >= 2) return round.map((value) => ({ value, label: inUnit(2 ** value, unit) }));
+  const linear = valueTicks(2 ** low, 2 ** high, (2 ** high - 2 ** low) / 5, unit);
+  return linear.map(({ value, label }) => ({ value: Math.log2(value), label }));
 }
 
 /** A colour as its three numbers. */
@@ -198,12 +208,7 @@ export function drawHeatmap(chart, columns, others, span) {
     ...base,
     cursor: { ...base.cursor, points: { size: 5 } },
     scales: { x: { time: true }, y: { range } },
-    axes: [timeAxis(), {
-      stroke: () => colour("quiet"), font: "11px system-ui, sans-serif", size: 62, gap: 6,
-      grid: { stroke: () => colour("grid"), width: 1 }, ticks: { show: false },
-      splits: (u, axis, low, high) => ticks(low, high, panel.unit),
-      values: (u, all) => all.map((at) => inUnit(2 ** at, panel.unit)),
-    }],
+    axes: [timeAxis(), valueAxis((u, low, high) => logarithmicTicks(low, high, panel.unit))],
     series: [{}, ...lines.map((line) => ({
       stroke: () => colour(line.colour), width: { p50: 2, p99: 2 }[line.colour] ?? 1, points: { show: false }, spanGaps: false,
       ...extra.includes(line) ? { dash: [8, 3] } : { paths: (u, series) => marks(u, chart.columns, u.data[series]) },

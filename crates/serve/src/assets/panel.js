@@ -2,8 +2,9 @@
 
 import { answer } from "./api.js";
 import { withBands } from "./bands.js";
+import { isEverRecorded } from "./bundles.js";
 import { Chart, Frame, drawLines, empty, keyOf, latest } from "./chart.js";
-import { colour, failure, make, notes, say, seriesColour } from "./dom.js";
+import { colour, failure, make, notes, prose, say, seriesColour } from "./dom.js";
 import { EventList } from "./events.js";
 import { noteData, shownRange } from "./extent.js";
 import { inUnit, moment, named, telling } from "./format.js";
@@ -62,13 +63,14 @@ export class Panel {
     this.slowest = this.isHeatmap && spec.unit === "seconds" ? new Slowest(this.id, spec, () => shownRange(clockOf().now)) : null;
     if (this.slowest) this.tools.buttons.prepend(this.slowest.button);
     this.notes = make("div");
-    const question = spec.question ? make("p", { class: "question" }, spec.question) : null;
+    const question = spec.question ? make("p", { class: "question", title: spec.question }, ...prose(spec.question)) : null;
+    const origin = spec.origin ? make("p", { class: "origin" }, spec.origin) : null;
     const alerts = (spec.thresholds ?? []).map(({ alert, severity }) => {
       return make("span", { class: `badge ${severity}`, title: `alert ${alert}`, "data-alert": alert }, alert);
     });
     this.element = make(
       "article", { class: `panel ${spec.kind}`, "data-metric": spec.metric, "aria-label": spec.title },
-      make("header", {}, make("h4", {}, spec.title, this.caption), this.figure, question, ...alerts),
+      make("header", {}, origin, make("h4", {}, spec.title, this.caption), this.figure, question, ...alerts),
       this.body, make("div", { class: "below" }, this.at, this.portion, this.legend, this.tools.buttons),
       this.tools.menu, this.slowest?.element, this.slowest?.preview, this.events.element, this.notes,
     );
@@ -80,7 +82,7 @@ export class Panel {
         this.slowest.select(this.columns?.covered(from, to, clockOf().least) ?? { from: from - this.loaded.step, to });
       },
     });
-    this.body.append(empty("loading"));
+    this.body.append(empty("Loading…"));
     this.arrange();
   }
 
@@ -95,7 +97,7 @@ export class Panel {
       this.chart.destroyPlot();
       this.chart.panel = spec;
       Object.assign(this, { spec, frame: null, columns: null, rows: [], only: null, total: null, isLarge: null, isDue: true });
-      this.body.replaceChildren(empty("loading"));
+      this.body.replaceChildren(empty("Loading…"));
       const by = spec.splitBy === TOTAL ? "" : ` by ${labelName(spec.splitBy, spec.labels.map(({ name }) => name))}`;
       say(this.caption, spec.splitBy ? ` · ${spec.statistic}${by}` : "");
       say(this.portion, "");
@@ -306,9 +308,16 @@ export class Panel {
     this.element.classList.toggle("none", isEmpty);
     if (isEmpty) {
       this.chart.destroyPlot();
-      this.body.replaceChildren(empty("No data in this time range"));
+      this.body.replaceChildren(empty(this.whyEmpty()));
     }
     this.point(this.pointed ?? null, true);
+  }
+
+  /** The text that takes the place of a chart without values. */
+  whyEmpty() {
+    if (!this.spec.isUnranked && !isEverRecorded(this.declared)) return "This metric has not been recorded";
+    const what = this.isHeatmap ? "No observations" : "No data";
+    return Object.keys(state.filter).length ? `${what} for this filter in this time range` : `${what} in this time range`;
   }
 
   /** Sorts rows by their latest values, worst first. Unless the panel is large, similar values keep their order, so legends stay calm. */
@@ -401,7 +410,7 @@ export class Panel {
     if (total !== null) say(this.figure, `total ${inUnit(total, this.spec.unit)}`);
     else if (busiest) say(this.figure, `${busiest.name} ${text(busiest)}`);
     else say(this.figure, main && !this.isTimeline ? `${this.isHeatmap ? "p99 " : this.extreme ? `${this.extreme} ` : ""}${text(main)}` : "");
-    const words = rows.slice(0, LEGEND).map((row) => `${row.name} ${text(row)}`).join(", ");
+    const words = rows.slice(0, LEGEND).map((row) => `${row.name}: ${text(row)}`).join(", ");
     this.body.setAttribute("aria-label", `${this.spec.title}: ${words || "no values"}`);
   }
 
@@ -418,8 +427,12 @@ export class Panel {
   list(entries) {
     const isNamed = this.only || this.isLarge || this.isHeatmap || this.isTimeline || (this.spec.splitBy ?? TOTAL) !== TOTAL;
     const isOne = entries.length === 1 && !isNamed;
-    const shown = isOne ? [] : entries.slice(0, this.isUnfolded ? entries.length : this.extreme && this.isLarge ? LEGEND / 2 : LEGEND);
-    const signature = `${shown.map(({ row }) => row.key + row.colour).join()}|${entries.length}`;
+    // Most series of errors stay at zero, and would crowd out the others.
+    const hidesZeros = !this.isUnfolded && !this.isTimeline && !this.isHeatmap && !this.extreme && entries.length > LEGEND / 2;
+    const listed = hidesZeros ? entries.filter(({ row }) => [row, ...row.band ?? []].some(({ values }) => values.some(Boolean))) : entries;
+    const shown = isOne ? [] : listed.slice(0, this.isUnfolded ? entries.length : this.extreme && this.isLarge ? LEGEND / 2 : LEGEND);
+    const rest = `${entries.length - shown.length} ${shown.length ? "more" : "series"}${shown.length === listed.length ? " at 0" : ""}`;
+    const signature = `${shown.map(({ row }) => row.key + row.colour).join()}|${rest}`;
     if (signature !== this.listed) {
       this.listed = signature;
       const items = shown.map(({ row }) => {
@@ -437,7 +450,7 @@ export class Panel {
       if (entries.length > shown.length && !isOne) {
         items.push(make("li", {}, make("button", {
           type: "button", class: "more", onclick: () => { this.isUnfolded = true; this.listed = null; this.point(this.pointed, true); },
-        }, `${entries.length - shown.length} more`)));
+        }, rest)));
       }
       const focused = this.legend.querySelector(":focus")?.dataset.key;
       this.legend.replaceChildren(...items);

@@ -249,7 +249,7 @@ export class Slowest {
     this.list.replaceChildren();
     if (!span) return;
     this.heading.textContent = `Slowest operations from ${moment(span.from)} to ${moment(span.to)}`;
-    this.list.append(make("p", { class: "quiet" }, "loading"));
+    this.list.append(make("p", { class: "quiet" }, "Loading…"));
     const { signal } = this.controller;
     const content = await load(this.metric, span, signal);
     if (signal.aborted) return;

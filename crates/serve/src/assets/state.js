@@ -30,6 +30,8 @@ export const state = {
   /** The time that is selected on a heat map. @type {{ panel: string, from: number, to: number } | null} */
   selected: null,
   query: "",
+  /** The text of the search for panels. */
+  find: "",
   /** "light", "dark", or what the system says. */
   theme: "",
 };
@@ -70,6 +72,7 @@ function read() {
   const [, panel, from, to] = /^(.+)=(\d{1,11})-(\d{1,11})$/.exec(given.get("slowest") ?? "") ?? [];
   state.selected = panel ? { panel, from: Number(from), to: Number(to) } : null;
   state.query = given.get("q") ?? "";
+  state.find = given.get("find") ?? "";
   state.theme = ["light", "dark"].includes(given.get("theme")) ? given.get("theme") : saved();
 }
 
@@ -90,6 +93,7 @@ function write(isStep) {
   if (state.enlarged) out.set("enlarged", state.enlarged);
   if (state.selected) out.set("slowest", `${state.selected.panel}=${state.selected.from}-${state.selected.to}`);
   if (state.query) out.set("q", state.query);
+  if (state.find) out.set("find", state.find);
   if (state.theme && state.theme !== saved()) out.set("theme", state.theme);
   const hash = out.toString();
   const address = hash ? `#${hash}` : location.pathname + location.search;

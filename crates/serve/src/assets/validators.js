@@ -90,12 +90,12 @@ export class ValidatorTable {
   /** @param {Validator[]} validators */
   show(validators) {
     const hasSeveralChains = validators.some(({ chain }) => chain !== validators[0].chain);
-    this.title.textContent = `${counted(validators.length, "validator")}, worst first`;
+    this.title.textContent = validators.length ? `${counted(validators.length, "validator")}, worst first` : "Validators";
     this.rows.replaceChildren(...validators.map(({ name, chain, facts }) => make("tr", { "data-validator": name },
       make("th", { scope: "row" }, make("bdi", { title: name }, name), hasSeveralChains ? make("bdi", { class: "quiet" }, ` ${chain}`) : null),
       make("td", {}, make("span", { class: `badge ${facts.state ? "warning" : "good"}` }, this.states.get(facts.state) ?? "unknown")),
       make("td", { class: "number" }, inUnit(facts.power, "ratio")),
       ...[facts.proposals, facts.votes].map((count) => make("td", { class: "number" }, count?.toLocaleString("en") ?? "–")))));
-    this.problem.replaceChildren();
+    this.problem.replaceChildren(validators.length ? "" : make("p", { class: "empty" }, "No validator has data at this time"));
   }
 }

@@ -257,7 +257,7 @@ fn panels_can_be_split_enlarged_and_moved_in_time() {
     let process = shop();
     let browser = Browser::start(1440, 900);
     browser.go(&format!("{}/#open=other/shop", process.url()));
-    wait_for_text(&browser, "#health", ".why", "an unnamed component has a critical problem");
+    wait_for_text(&browser, "#health", ".chip.critical", "other critical");
     check_totals(&browser);
     check_splitting(&browser);
     check_missing_operations(&browser, process.now());

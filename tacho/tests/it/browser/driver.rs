@@ -14,6 +14,7 @@ pub const TIMEOUT: Duration = Duration::from_secs(60);
 pub const TAB: &str = "\u{e004}";
 pub const LEFT: &str = "\u{e012}";
 pub const ENTER: &str = "\u{e007}";
+pub const ESCAPE: &str = "\u{e00c}";
 pub const DOWN: &str = "\u{e015}";
 
 /// A browser with one tab. The browser is closed on drop.

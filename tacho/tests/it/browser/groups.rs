@@ -71,7 +71,8 @@ fn a_stopped_node_of_1000_groups_is_named_on_the_first_screen_within_15_seconds(
     assert!(row.contains("node 3") && row.contains("334 groups"), "{row}");
     assert_eq!(browser.count(".alert"), 1);
     browser.wait_for_health("warning");
-    assert_eq!(browser.text("#health .why").as_deref(), Some("consensus has a warning"));
+    assert_eq!(browser.text("#health .chip.warning").as_deref(), Some("consensus warning"));
+    assert_eq!(browser.text("#health .why").as_deref(), Some(""));
 
     let nodes = json!([
         ["node 1", "running", "334", "–", "–"],

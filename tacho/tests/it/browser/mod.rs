@@ -7,10 +7,13 @@ mod backend;
 mod cluster;
 mod controls;
 mod driver;
+mod ending;
 mod fleet;
 mod groups;
 mod history;
+mod labels;
 mod layout;
+mod navigation;
 mod rows;
 mod sentences;
 mod service;
@@ -51,6 +54,20 @@ fn wait_for_panels(browser: &Browser) {
 /// only loads while it is visible, and alerts or a new layout can move it out of view.
 fn scroll_to(browser: &Browser, selector: &str) {
     browser.run(&format!("document.querySelector({selector:?})?.scrollIntoView()"));
+}
+
+/// Returns the text of each element that matches `selector` and is displayed.
+fn visible_texts(browser: &Browser, selector: &str) -> Value {
+    browser.run(&format!(
+        "return [...document.querySelectorAll({selector:?})].filter((one) => one.checkVisibility()).map((one) => one.textContent)"
+    ))
+}
+
+/// Waits until [`visible_texts`] are the `expected` ones.
+fn wait_for_texts(browser: &Browser, selector: &str, expected: &[&str]) {
+    browser.wait(&format!("{expected:?} in {selector}"), |browser| {
+        (visible_texts(browser, selector) == json!(expected)).then_some(())
+    });
 }
 
 /// Waits until the table of nodes has the `expected` rows of cells. Durations in milliseconds are
@@ -304,7 +321,7 @@ fn check_phone_layout(browser: &Browser, screenshot: &str) {
         (browser.run(widest).as_f64()? <= 390.0).then_some(())
     });
     let overflowing = "return [...document.querySelectorAll('body *')].filter((one) => one.checkVisibility() && one.getBoundingClientRect().right > 391 \
-                 && !one.closest('.table, canvas, .u-wrap, .skip, .question')).map((one) => one.outerHTML.slice(0, 120))";
+                 && !one.closest('.table, #sections, canvas, .u-wrap, .skip, .question')).map((one) => one.outerHTML.slice(0, 120))";
     assert_eq!(browser.run(overflowing), json!([]));
     let clipped = "const list = document.querySelector('.alerts'); return list ? list.scrollHeight - list.clientHeight : 0";
     assert_eq!(browser.run(clipped), 0, "pixels of the alerts are cut off");
