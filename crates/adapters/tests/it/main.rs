@@ -27,6 +27,7 @@ mod trace;
 mod tracing;
 mod tracing_layers;
 mod unregistering;
+mod uploads;
 
 use test_support::counting::CountingAllocator;
 
