@@ -11,7 +11,6 @@ use tachometer_engine::diagnostics::{Level, log_message};
 #[derive(Default)]
 pub(super) struct Placement {
     is_around_router: AtomicBool,
-    is_inside_router: AtomicBool,
     has_warned_of_body: AtomicBool,
     has_warned_of_router: AtomicBool,
     has_warned_of_queue: AtomicBool,
@@ -20,13 +19,8 @@ pub(super) struct Placement {
 impl Placement {
     /// Notes that a layer wraps a service of the type `S`.
     pub(super) fn note_service<S>(&self) {
-        // axum can apply a router's layers again for each connection.
-        if self.is_inside_router.load(Relaxed) {
-            return;
-        }
-        if type_name::<S>().contains("axum::routing::route::Route") {
-            self.is_inside_router.store(true, Relaxed);
-        } else if type_name::<S>().contains("axum::routing::Router") {
+        let name = type_name::<S>();
+        if name.contains("axum::routing::Router") && !name.contains("axum::routing::route::Route") {
             self.is_around_router.store(true, Relaxed);
         }
     }
@@ -34,15 +28,14 @@ impl Placement {
     /// Notes that a request without a route has been served.
     #[inline]
     pub(super) fn note_unmatched(&self) {
-        // A layer inside the router hands its routes over.
-        if self.is_around_router.load(Relaxed)
-            && !self.is_inside_router.load(Relaxed)
-            && is_first(&self.has_warned_of_router)
-        {
+        // A layer inside some router is no reason to be silent, because that may be another server's.
+        // One inside this router hands its routes over, so that only a fallback gets here.
+        if self.is_around_router.load(Relaxed) && is_first(&self.has_warned_of_router) {
             log_message(
                 Level::Warn,
-                "an HttpLayer is around a whole axum Router, so it sees no routes and counts all \
-                 requests as \"unmatched\"; write `router.layer(layer)` instead",
+                "an HttpLayer is around a whole axum Router, where it sees no routes, and a request \
+                 was served as \"unmatched\"; unless a fallback served it, write \
+                 `router.layer(layer)` instead",
             );
         }
     }

@@ -8,6 +8,7 @@ use tachometer::facade::TraceContext;
 use tachometer::facade::tower::{HttpLayer, traceparent};
 use tachometer::{Encoder as _, Engine, OpenMetricsEncoder, Registry, Snapshot};
 use test_support::manual_engine;
+use test_support::process::{current_test_command, run_isolated_with};
 use tower::{Layer as _, ServiceExt as _, service_fn};
 
 fn set_up() -> (Engine, HttpLayer) {
@@ -285,4 +286,19 @@ async fn the_layer_records_into_a_bundle() {
     }
     assert_eq!(now.up_down_counter("allsource_http_requests_in_flight").unwrap(), 0);
     assert!(!test_support::render_text(&engine).contains("secret"), "a raw path is never a label");
+}
+
+#[test]
+fn a_layer_around_a_router_warns_although_another_server_has_one_inside() {
+    let stderr = run_isolated_with(current_test_command(), || {
+        let (_engine, layer) = set_up();
+        let router = || axum::Router::new().route("/", axum::routing::get(async || "text"));
+        let request = || Request::new(axum::body::Body::empty());
+        let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
+        runtime.block_on(router().layer(layer.clone()).oneshot(request())).unwrap();
+        runtime.block_on(layer.layer(router()).oneshot(request())).unwrap();
+    });
+    if let Some(stderr) = stderr {
+        assert!(stderr.contains("router.layer("), "{stderr}");
+    }
 }
