@@ -19,8 +19,9 @@ bundle! {
     #[non_exhaustive]
     pub struct HttpMetrics("http_", "HTTP") {
         "Routes":
-        /// Requests by `result`: `ok`, `error`, `late` for the route's latency, or `cancelled` before that. Once a
-        /// route has had a cancellation, the mistakes of clients that it answers are `ignored`.
+        /// Requests by `result`: `ok`, `error`, `late` for the route's latency or a timeout, or `cancelled` before
+        /// that. A stream that fails after an `ok` counts again. Mistakes of clients are left out, or are `ignored` once the
+        /// route has had a cancellation.
         pub outcomes: Family<Counter, 3> = "route_outcomes_total", keys(["method", "route", "result"]), limit(OUTCOME_LIMIT)
             => asks("Which routes serve their clients?"), titled("Outcomes of HTTP requests"), headline(), judges(service());
         /// Requests that still have no response after their route's latency. A route without one has no series.

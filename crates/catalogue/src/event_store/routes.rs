@@ -38,8 +38,9 @@ bundle! {
     #[non_exhaustive]
     pub struct RouteMetrics("allsource_", "Event store routes") {
         "Store":
-        /// Requests by `result`: `ok`, `error`, `late` for the route's latency, or `cancelled` before that. Once a
-        /// route has had a cancellation, the mistakes of clients that it answers are `ignored`.
+        /// Requests by `result`: `ok`, `error`, `late` for the route's latency or a timeout, or `cancelled` before
+        /// that. A stream that fails after an `ok` counts again. Mistakes of clients are left out, or are `ignored` once the
+        /// route has had a cancellation.
         pub outcomes: Family<Counter, 3> =
             "http_route_outcomes_total", keys(["method", "endpoint", "result"]), limit(OUTCOME_LIMIT)
             => asks("Which endpoints serve their clients?"), titled("Outcomes of requests");
