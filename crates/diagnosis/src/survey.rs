@@ -250,6 +250,9 @@ fn doubt(found: &GroupFindings<'_>) -> Option<String> {
     if found.serving.is_some_and(|leader| (leader.followers.len() as f64) < leader.voters - 1.0) {
         return Some("A leader does not report on all of its followers.".to_owned());
     }
+    if let Some(doubt) = only_elections(found) {
+        return Some(doubt);
+    }
     let text = "A group has no visible leader that is known to serve it: the leader is not scraped, \
                 is being elected, has a silent loop or leaves writes waiting, or raft_serving is missing.";
     // Where groups share their series, rely on each node's counts of its groups. Skip a replica
@@ -260,6 +263,30 @@ fn doubt(found: &GroupFindings<'_>) -> Option<String> {
         None => replica.promoted.is_none() && found.serving.is_none(),
     };
     found.replicas.values().any(lacks_leader).then(|| text.to_owned())
+}
+
+/// Returns the doubt about groups that share their series, if some of them have no leader and none
+/// has lacked a quorum for long. That is routine while groups come and go. It does not prove health,
+/// because the counts look the same just after an established group has lost its leader.
+fn only_elections(found: &GroupFindings<'_>) -> Option<String> {
+    let mut worst = ("", 0.0);
+    for replica in found.replicas.values() {
+        let counts = replica.counts.as_ref()?;
+        if counts.most(&["no_quorum", "failed"]) > 0.0 || counts.has_leader_without_service() {
+            return None;
+        }
+        if counts.unserved > worst.1 {
+            worst = (replica.id.as_str(), counts.unserved);
+        }
+    }
+    let (id, unserved) = worst;
+    (unserved > 0.0).then(|| {
+        format!(
+            "No visible leader serves {unserved} of the groups of node {id}, but no replica reports a \
+             lost quorum. That is normal while groups are created or removed. Otherwise their leaders \
+             are not scraped, or have just been lost."
+        )
+    })
 }
 
 fn old_samples<'a>(

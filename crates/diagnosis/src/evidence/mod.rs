@@ -281,7 +281,12 @@ impl Counts {
 
     /// Whether a group of this node has no leader that is known to serve it.
     pub fn lacks_leader(&self) -> bool {
-        self.unserved > 0.0 || self.most(&["leading"]) > self.most(&["serving"])
+        self.unserved > 0.0 || self.has_leader_without_service()
+    }
+
+    /// Whether this node leads a group that it is not known to serve.
+    pub fn has_leader_without_service(&self) -> bool {
+        self.most(&["leading"]) > self.most(&["serving"])
     }
 
     /// Whether the node `id` is a member of some group that this node serves, and is silent in

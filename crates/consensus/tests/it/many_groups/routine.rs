@@ -237,6 +237,22 @@ fn come_and_go_quietly(lag: u64) {
 }
 
 #[test]
+fn the_survey_counts_the_new_groups_that_have_no_leader_yet() {
+    Cluster::with(|cluster| {
+        for _ in 0..5 {
+            come_and_go(cluster, 0);
+        }
+        // The groups of the last two seconds have not campaigned yet.
+        let doubts = cluster.survey().doubts;
+        let [doubt] = &doubts[..] else { panic!("{doubts:?}") };
+        assert!(
+            doubt.starts_with("No visible leader serves 10 of the groups of node 1"),
+            "{doubt}"
+        );
+    });
+}
+
+#[test]
 fn groups_that_come_and_go_blame_no_node() {
     come_and_go_quietly(2);
 }
