@@ -28,8 +28,9 @@ use super::cause::Cause;
 use crate::rules::{AlertState, severity_rank};
 use std::collections::{HashMap, HashSet};
 use std::hash::Hash;
-use tachometer_catalogue::labels::{CLUSTER_LABELS, GROUP_LABELS};
+use tachometer_catalogue::labels::CLUSTER_LABELS;
 use tachometer_catalogue::meaning::{is_about_isolation, is_target_down};
+use tachometer_diagnosis::Naming;
 use tachometer_query::Labels;
 use tachometer_support::sort;
 
@@ -44,7 +45,7 @@ const PROCESS_LABELS: [&str; 2] = ["instance", "source"];
 /// The values of the `component` label for which one node's fault also affects the other nodes.
 const SHARED_COMPONENTS: [&str; 2] = ["consensus", "network"];
 
-/// A cluster's [number](number_clusters), and the `instance` label. The second field is empty unless
+/// A cluster's [number](number_alike), and the `instance` label. The second field is empty unless
 /// it is needed to distinguish nodes that have the same name.
 type Cluster<'a> = (usize, &'a str);
 
@@ -52,7 +53,8 @@ type Cluster<'a> = (usize, &'a str);
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 struct Group<'a> {
     cluster: Cluster<'a>,
-    label_values: [&'a str; GROUP_LABELS.len()],
+    /// The [number](number_alike) of the values of the labels that separate groups.
+    number: usize,
 }
 
 /// A node's cluster and name.
@@ -79,11 +81,18 @@ struct Report<'a> {
 }
 
 impl<'a> Report<'a> {
-    /// `by_instance` makes the `instance` label part of a node's identity.
-    fn new(labels: &'a Labels, state: AlertState, cluster: usize, by_instance: bool) -> Report<'a> {
+    /// `numbers` are those of the alert's cluster and group. `by_instance` makes the `instance`
+    /// label part of a node's identity.
+    fn new(
+        labels: &'a Labels,
+        state: AlertState,
+        numbers: (usize, usize),
+        by_instance: bool,
+    ) -> Report<'a> {
+        let (cluster, number) = numbers;
         let value = |name: &str| labels.get(name).unwrap_or_default();
         let cluster = (cluster, if by_instance { value("instance") } else { "" });
-        let group = Group { cluster, label_values: GROUP_LABELS.map(value) };
+        let group = Group { cluster, number };
         let member =
             |names: &[&str]| Some((group, names.iter().find_map(|name| labels.get(name))?));
         let reporter = member(&REPORTER_LABELS);
@@ -136,12 +145,12 @@ fn unreachable_processes<'a>(reports: &[Report<'a>]) -> HashSet<&'a str> {
     reports.iter().filter(is_unreachable).filter_map(Report::affected_process).collect()
 }
 
-/// Returns a number for each alert, which those with the same values of `cluster_labels` share.
-fn number_clusters(alerts: &[(&Labels, AlertState)], cluster_labels: &[String]) -> Vec<usize> {
+/// Returns a number for each alert, which those with the same values of the labels `names` share.
+fn number_alike(alerts: &[(&Labels, AlertState)], names: &[&str]) -> Vec<usize> {
     let mut known = HashMap::new();
     let mut numbers = Vec::new();
     for (labels, _) in alerts {
-        let values = cluster_labels.iter().map(|name| labels.get(name).unwrap_or_default());
+        let values = names.iter().map(|name| labels.get(name).unwrap_or_default());
         let next = known.len();
         numbers.push(*known.entry(Vec::from_iter(values)).or_insert(next));
     }
@@ -149,10 +158,10 @@ fn number_clusters(alerts: &[(&Labels, AlertState)], cluster_labels: &[String]) 
 }
 
 /// Whether several processes use the same node name, so that only the process tells them apart.
-fn has_ambiguous_node_names(alerts: &[(&Labels, AlertState)], clusters: &[usize]) -> bool {
+fn has_ambiguous_node_names(alerts: &[(&Labels, AlertState)], numbers: &[(usize, usize)]) -> bool {
     let mut processes = HashMap::new();
-    alerts.iter().zip(clusters).any(|(&(labels, state), &cluster)| {
-        let report = Report::new(labels, state, cluster, /* by_instance */ false);
+    alerts.iter().zip(numbers).any(|(&(labels, state), &numbers)| {
+        let report = Report::new(labels, state, numbers, /* by_instance */ false);
         let Some((member, instance)) = report.reporter.zip(process_of(labels)) else {
             return false;
         };
@@ -272,7 +281,8 @@ impl<'a, 'b> Accusations<'a, 'b> {
 /// their first alert in the input.
 ///
 /// A node has one cause, even if its alerts come from many consensus groups. See
-/// [`Cause::group_count`]. Only the usual labels, such as `cluster` and `env`, separate clusters.
+/// [`Cause::group_count`] for the labels that separate groups. Only the usual labels, such as
+/// `cluster` and `env`, separate clusters.
 ///
 /// ```
 /// use tachometer::query::Labels;
@@ -304,19 +314,25 @@ pub fn causes(alerts: &[&Labels]) -> Vec<Cause> {
 /// assert_eq!(nodes, [None, Some("replica 1")]);
 /// ```
 pub fn causes_by_state(alerts: &[(&Labels, AlertState)]) -> Vec<Cause> {
-    causes_in_clusters(alerts, &CLUSTER_LABELS.map(str::to_owned))
+    causes_in_clusters(alerts, &CLUSTER_LABELS.map(str::to_owned), &Naming::default())
 }
 
-/// Like [`causes_by_state`], if the labels that separate clusters are `cluster_labels`.
+/// Like [`causes_by_state`], if the labels that separate clusters are `cluster_labels`, and
+/// `naming` knows those that separate groups.
 pub(super) fn causes_in_clusters(
     alerts: &[(&Labels, AlertState)],
     cluster_labels: &[String],
+    naming: &Naming,
 ) -> Vec<Cause> {
-    let clusters = number_clusters(alerts, cluster_labels);
-    let by_instance = has_ambiguous_node_names(alerts, &clusters);
+    let cluster_labels = Vec::from_iter(cluster_labels.iter().map(String::as_str));
+    let mut group_labels = naming.group_labels(alerts.iter().map(|(labels, _)| *labels));
+    group_labels.retain(|name| !cluster_labels.contains(name));
+    let clusters = number_alike(alerts, &cluster_labels).into_iter();
+    let numbers = Vec::from_iter(clusters.zip(number_alike(alerts, &group_labels)));
+    let by_instance = has_ambiguous_node_names(alerts, &numbers);
     let mut reports = Vec::new();
-    for (&(labels, state), cluster) in alerts.iter().zip(clusters) {
-        reports.push(Report::new(labels, state, cluster, by_instance));
+    for (&(labels, state), numbers) in alerts.iter().zip(numbers) {
+        reports.push(Report::new(labels, state, numbers, by_instance));
     }
     let unreachable = unreachable_processes(&reports);
     for report in &mut reports {
@@ -387,7 +403,7 @@ pub(super) fn causes_in_clusters(
                 CauseKey::Symptom(report.group.cluster, report.labels.get("alertname"))
             }
             (None, _) => CauseKey::Other(
-                report.labels.iter().filter(|(name, _)| !GROUP_LABELS.contains(name)).collect(),
+                report.labels.iter().filter(|(name, _)| !group_labels.contains(name)).collect(),
             ),
         }
     };
@@ -427,7 +443,7 @@ enum CauseKey<'a> {
     Node(Node<'a>, Option<&'a str>),
     /// An alert name, for symptoms that are not attributed to any node.
     Symptom(Cluster<'a>, Option<&'a str>),
-    /// All labels other than [`GROUP_LABELS`], for an alert that fits none of the other variants.
+    /// All labels but those of groups, for an alert that fits none of the other variants.
     Other(Vec<(&'a str, &'a str)>),
 }
 

@@ -1,8 +1,8 @@
 //! The result of grouping alerts.
 
 use std::collections::HashSet;
-use tachometer_catalogue::labels::GROUP_LABELS;
 use tachometer_catalogue::raft::rows::OTHER_GROUPS;
+use tachometer_diagnosis::Naming;
 use tachometer_query::Labels;
 
 /// A group of alerts with a common cause.
@@ -23,6 +23,9 @@ impl Cause {
     /// alerts without any of these are not counted. Nor is a remainder, in which one is `(other)`,
     /// because its alerts may stem from groups that now have series of their own.
     ///
+    /// If a built-in alert has `shard` or `partition` but no `group`, its labels of unknown meaning,
+    /// such as `topic`, separate groups too. Without a built-in alert, such labels are not known.
+    ///
     /// ```
     /// use tachometer::query::Labels;
     /// use tachometer::rules::causes;
@@ -33,9 +36,11 @@ impl Cause {
     /// assert_eq!(causes[0].group_count(&alerts.each_ref()), 2);
     /// ```
     pub fn group_count(&self, alerts: &[&Labels]) -> usize {
+        let own = self.alerts.iter().filter_map(|index| alerts.get(*index).copied());
+        let names = Naming::default().group_labels(own.clone());
         let mut groups = HashSet::new();
-        for labels in self.alerts.iter().filter_map(|index| alerts.get(*index)) {
-            let group = GROUP_LABELS.map(|name| labels.get(name));
+        for labels in own {
+            let group = Vec::from_iter(names.iter().map(|name| labels.get(name)));
             if group.iter().any(Option::is_some) && !group.contains(&Some(OTHER_GROUPS)) {
                 groups.insert(group);
             }

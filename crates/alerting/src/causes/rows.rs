@@ -5,7 +5,7 @@ use super::Cause;
 use super::by_labels::causes_in_clusters;
 use crate::rules::{AlertState, severity_rank};
 use std::collections::HashMap;
-use tachometer_diagnosis::Diagnosis;
+use tachometer_diagnosis::{Diagnosis, Naming};
 use tachometer_query::Labels;
 use tachometer_support::sort;
 
@@ -22,10 +22,11 @@ pub struct RowAlert<'a> {
 
 /// Returns the rows of `alerts`, the most important first: firing before pending, then by severity,
 /// and then those that name a node and a cause. Alerts without a diagnosis are in different clusters
-/// if they differ in one of `cluster_labels`.
+/// if they differ in one of `cluster_labels`, and `naming` tells their groups apart.
 pub fn rows<'a>(
     alerts: &[RowAlert<'a>],
     cluster_labels: &[String],
+    naming: &Naming,
 ) -> Vec<(Cause, Option<Diagnosis<'a>>)> {
     let urgency = |index: &usize| {
         (alerts[*index].state != AlertState::Firing, severity_rank(alerts[*index].labels))
@@ -54,7 +55,7 @@ pub fn rows<'a>(
     }
 
     let states = undiagnosed.iter().map(|index| (alerts[*index].labels, alerts[*index].state));
-    for mut cause in causes_in_clusters(&states.collect::<Vec<_>>(), cluster_labels) {
+    for mut cause in causes_in_clusters(&states.collect::<Vec<_>>(), cluster_labels, naming) {
         for index in &mut cause.alerts {
             *index = undiagnosed[*index];
         }

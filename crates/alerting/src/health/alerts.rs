@@ -14,7 +14,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
 use tachometer_catalogue::served;
-use tachometer_diagnosis::Diagnosis;
+use tachometer_diagnosis::{Diagnosis, Naming};
 use tachometer_engine::limits::MAX_LABELS;
 use tachometer_query::syntax::Inspect;
 use tachometer_support::limits::{MAX_HEALTH_COMPONENTS, MAX_HEALTH_ISSUES, MAX_HEALTH_NAME_BYTES};
@@ -262,7 +262,9 @@ fn diagnoses(rules: &Rules, now_ms: i64) -> Vec<DiagnosisReport> {
             state: alert.state,
         })
         .collect();
-    let diagnoses = rows(&alerts, &[]).into_iter().filter_map(|(_, diagnosis)| diagnosis);
+    // All of these alerts have a diagnosis, so the roles of their labels do not matter.
+    let rows = rows(&alerts, &[], &Naming::default());
+    let diagnoses = rows.into_iter().filter_map(|(_, diagnosis)| diagnosis);
     let report = |diagnosis| {
         let (groups, has_more_groups) = groups.remove(&diagnosis).unwrap_or_default();
         let Diagnosis { node, instance, cause, text } = diagnosis;

@@ -85,10 +85,11 @@ impl Faults {
         changed: Vec<ReportedAlert>,
         firing: impl Iterator<Item = &'a ReportedAlert>,
         dropped: &HashSet<Labels>,
+        rules: &Rules,
     ) -> Changes {
         let mut due = self.hold(now_ms, changed);
         let situations = self.survey(firing);
-        let urgent = self.find_news(now_ms, &situations);
+        let urgent = self.find_news(now_ms, &situations, rules);
         self.write_headlines(&situations);
         self.episodes.retain(|cluster, episode| {
             situations.contains_key(cluster) || !episode.is_over(now_ms)
@@ -155,7 +156,12 @@ impl Faults {
     }
 
     /// Returns the clusters that have firing alerts and need a message.
-    fn find_news(&mut self, now_ms: i64, situations: &Situations<'_>) -> HashSet<Labels> {
+    fn find_news(
+        &mut self,
+        now_ms: i64,
+        situations: &Situations<'_>,
+        rules: &Rules,
+    ) -> HashSet<Labels> {
         let mut urgent = HashSet::new();
         for (&cluster, situation) in situations {
             if let Some(worst) = situation.worst
@@ -164,7 +170,7 @@ impl Faults {
                 self.episodes.insert(cluster.clone(), Episode::new(group_of(worst), now_ms));
             }
             let Some(episode) = self.episodes.get_mut(cluster) else { continue };
-            let news = episode.observe(now_ms, situation);
+            let news = episode.observe(now_ms, situation, rules);
             if !news.is_empty() || episode.has_worsened(now_ms) || episode.has_eased(now_ms) {
                 urgent.insert(cluster.clone());
             }

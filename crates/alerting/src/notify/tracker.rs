@@ -171,7 +171,7 @@ impl Tracker {
             }
             self.external_url = rules.settings().external_url.trim_end_matches('/').into();
             let firing = self.alerts.values().filter_map(|tracked| tracked.reported.as_ref());
-            let changes = self.faults.select(now_ms, changed, firing, dropped_alerts);
+            let changes = self.faults.select(now_ms, changed, firing, dropped_alerts, rules);
             due.group_changes = self.group_changes(changes);
         }
         due

@@ -68,39 +68,41 @@ pub(super) fn summarize<V: Value>(
         wanted.all(|(name, value)| labels[*index].get(name).is_none_or(|own| own == *value))
     };
     let mut listed_indices = Vec::new();
-    let causes = rows(&alerts, &roles.clusters).into_iter().map(|(cause, diagnosis)| {
-        let rules = group_by_rule(&cause, entries);
-        let start = listed_indices.len();
-        for rule in &rules {
-            let indices = rule.alerts.iter().copied().filter(is_in_group);
-            listed_indices.extend(indices.take(alert_filter.max_per_rule));
-        }
-        let positions = start..listed_indices.len();
-        let own_labels = || cause.alerts.iter().map(|index| labels[*index]);
-        let groups = BTreeSet::from_iter(own_labels().filter_map(|it| roles.naming.group_of(it)));
-        // The alerts of a remainder are about groups that have no name.
-        let is_named = (1..=MAX_NAMED_GROUPS).contains(&groups.len())
-            && own_labels().all(|labels| labels.get("remainder").is_none());
-        // The alerts of a cause are ordered with the firing and most severe ones first.
-        let worst = &entries[cause.alerts[0]];
-        let is_as_bad = |entry: &&AlertEntry<'_>| {
-            entry.state == worst.state
-                && entry.labels.get("severity") == worst.labels.get("severity")
-        };
-        let as_bad = cause.alerts.iter().map(|index| &entries[*index]).filter(is_as_bad);
-        let since_ms = as_bad.map(|entry| entry.since_ms).min().unwrap_or(worst.since_ms);
-        object! {
-            "node": cause.node.as_deref(),
-            "state": worst.state.as_str(),
-            "severity": worst.labels.get("severity"),
-            "since": rfc3339(since_ms),
-            "groups": groups.len(),
-            "named": omit_if_none(is_named.then(|| list(groups.iter().map(String::as_str)))),
-            "rules": list(rules.iter().map(|rule| counts_json(rule, entries))),
-            "alerts": list(positions),
-            "diagnosis": diagnosis.map(diagnosis_json),
-        }
-    });
+    let causes =
+        rows(&alerts, &roles.clusters, &roles.naming).into_iter().map(|(cause, diagnosis)| {
+            let rules = group_by_rule(&cause, entries);
+            let start = listed_indices.len();
+            for rule in &rules {
+                let indices = rule.alerts.iter().copied().filter(is_in_group);
+                listed_indices.extend(indices.take(alert_filter.max_per_rule));
+            }
+            let positions = start..listed_indices.len();
+            let own_labels = || cause.alerts.iter().map(|index| labels[*index]);
+            let groups =
+                BTreeSet::from_iter(own_labels().filter_map(|it| roles.naming.group_of(it)));
+            // The alerts of a remainder are about groups that have no name.
+            let is_named = (1..=MAX_NAMED_GROUPS).contains(&groups.len())
+                && own_labels().all(|labels| labels.get("remainder").is_none());
+            // The alerts of a cause are ordered with the firing and most severe ones first.
+            let worst = &entries[cause.alerts[0]];
+            let is_as_bad = |entry: &&AlertEntry<'_>| {
+                entry.state == worst.state
+                    && entry.labels.get("severity") == worst.labels.get("severity")
+            };
+            let as_bad = cause.alerts.iter().map(|index| &entries[*index]).filter(is_as_bad);
+            let since_ms = as_bad.map(|entry| entry.since_ms).min().unwrap_or(worst.since_ms);
+            object! {
+                "node": cause.node.as_deref(),
+                "state": worst.state.as_str(),
+                "severity": worst.labels.get("severity"),
+                "since": rfc3339(since_ms),
+                "groups": groups.len(),
+                "named": omit_if_none(is_named.then(|| list(groups.iter().map(String::as_str)))),
+                "rules": list(rules.iter().map(|rule| counts_json(rule, entries))),
+                "alerts": list(positions),
+                "diagnosis": diagnosis.map(diagnosis_json),
+            }
+        });
     let causes = to_json(list(causes))?;
     Ok(ActiveAlerts { causes, alerts: to_json(list(listed_indices.into_iter().map(alert_json)))? })
 }

@@ -3,6 +3,7 @@
 use super::Fault;
 use super::harm::Harm;
 use crate::notify::notification::ReportedAlert;
+use crate::rules::Rules;
 use crate::rules::incidents::GroupName;
 use std::sync::Arc;
 use tachometer_diagnosis::Diagnosis;
@@ -108,9 +109,10 @@ impl Episode {
         &mut self,
         now_ms: i64,
         situation: &Situation<'a>,
+        rules: &Rules,
     ) -> Vec<&'a ReportedAlert> {
         self.firing_ms = now_ms;
-        self.has_more_harm |= self.harm.observe(now_ms, &situation.pages);
+        self.has_more_harm |= self.harm.observe(now_ms, &situation.pages, rules);
         if situation.rank() <= self.severity.rank {
             self.severity.confirmed_ms = now_ms;
         }

@@ -4,10 +4,11 @@
 //! new way. The last two do not count if they have a cause, because a new cause is news by itself.
 
 use super::episode::CALM_MS;
+use crate::clusters::Clusters;
 use crate::notify::notification::ReportedAlert;
+use crate::rules::Rules;
 use std::collections::HashMap;
-use std::hash::BuildHasher as _;
-use tachometer_catalogue::labels::GROUP_LABELS;
+use std::hash::{BuildHasher as _, Hash as _, Hasher as _};
 use tachometer_catalogue::meaning::{Role, role};
 
 /// The pages of one fault begin within this time, because their rules have different windows.
@@ -53,14 +54,18 @@ impl Pages {
 /// The groups of a cluster that page, or did so recently.
 #[derive(Debug, Default)]
 pub(super) struct Harm {
-    /// By a randomly keyed hash of their [`GROUP_LABELS`], so that a lookup allocates nothing.
+    /// The labels that have separated groups at any time. They are kept, because the roster forgets
+    /// a label when the groups that differ in it are gone, and the others would then seem new.
+    group_labels: Vec<String>,
+    /// By a randomly keyed hash of those labels, so that a lookup allocates nothing.
     groups: HashMap<u64, Pages>,
     observed_ms: i64,
 }
 
 impl Harm {
     /// Takes note of all firing `pages`, and returns whether the harm has grown.
-    pub(super) fn observe(&mut self, now_ms: i64, pages: &[&ReportedAlert]) -> bool {
+    pub(super) fn observe(&mut self, now_ms: i64, pages: &[&ReportedAlert], rules: &Rules) -> bool {
+        self.learn_group_labels(pages, rules);
         // The time between two evaluations is not known to have been calm.
         let before_ms = std::mem::replace(&mut self.observed_ms, now_ms);
         self.groups.retain(|_, group| {
@@ -70,14 +75,34 @@ impl Harm {
         let mut has_grown = self.groups.is_empty() && !pages.is_empty();
         for page in pages {
             let has_cause = page.fault.as_ref().is_some_and(|fault| fault.has_cause());
-            let label = |name| page.alert.labels.get(name).unwrap_or_default();
-            let key = self.groups.hasher().hash_one(GROUP_LABELS.map(label));
-            let group = self.groups.entry(key).or_insert_with(|| {
+            let group = self.groups.entry(self.key_of(page)).or_insert_with(|| {
                 has_grown |= !has_cause;
                 Pages { first_ms: now_ms, last_ms: now_ms, outage_ms: None, kinds: Vec::new() }
             });
             has_grown |= group.add(now_ms, page, has_cause);
         }
         has_grown
+    }
+
+    fn learn_group_labels(&mut self, pages: &[&ReportedAlert], rules: &Rules) {
+        if pages.is_empty() {
+            return;
+        }
+        let naming = Clusters::of(rules).verdict.naming();
+        for name in naming.group_labels(pages.iter().map(|page| &page.alert.labels)) {
+            if !self.group_labels.iter().any(|known| known == name) {
+                self.group_labels.push(name.to_owned());
+            }
+        }
+    }
+
+    fn key_of(&self, page: &ReportedAlert) -> u64 {
+        let mut hasher = self.groups.hasher().build_hasher();
+        for (name, value) in page.alert.labels.iter() {
+            if self.group_labels.iter().any(|known| known == name) {
+                (name, value).hash(&mut hasher);
+            }
+        }
+        hasher.finish()
     }
 }

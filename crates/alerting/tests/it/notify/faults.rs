@@ -35,6 +35,9 @@ groups:
   - {alert: RaftWritesFailing, expr: 'leader{group="failing"} == 0', labels: *page_a}
   - {alert: RaftNoQuorum, expr: 'leader{group="quorum"} == 0', labels: *page_a}
   - {alert: RaftNoLeader, expr: 'leader{group="b"} == 0', labels: {severity: critical, component: consensus}}
+  - alert: RaftNoLeader
+    expr: max without (group) (label_replace(leader{group=~"topic.*"} == 0, "topic", "$1", "group", "(.*)"))
+    labels: {severity: critical, component: consensus, partition: '1'}
 - name: storage
   rules:
   - {alert: Sync, expr: 'leader{group=~"sync.*"} == 0', labels: {severity: warning}, annotations: *node_3}
@@ -289,6 +292,18 @@ fn other_faults_and_alerts_are_not_held_back() {
         "[FIRING] Plain (group=plain)",
     ];
     assert_eq!(first_lines(&channel.finish()), expected);
+}
+
+#[test]
+fn the_loss_of_the_same_partition_of_another_topic_is_news() {
+    let mut channel = Channel::new();
+    channel.stay(90, &["topic_a"]);
+    channel.stay(90, &["topic_a", "topic_b"]);
+    channel.step(&["topic_a"]);
+    let messages = channel.finish();
+    let alerts = messages.iter().flat_map(|message| message["alerts"].as_array().unwrap());
+    let of_b = alerts.filter(|alert| text(alert, "/labels/topic") == "topic_b");
+    assert_eq!(of_b.map(|alert| text(alert, "/status")).next(), Some("firing"));
 }
 
 #[test]

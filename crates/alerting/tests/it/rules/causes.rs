@@ -3,9 +3,11 @@
 //! An alert accuses the node in its `peer` or `follower` label. A consensus or network alert that
 //! accuses no node is a complaint.
 
-use tachometer_alerting::causes::{Cause, causes, causes_by_state};
+use tachometer_alerting::causes::{Cause, RowAlert, causes, causes_by_state, rows};
 use tachometer_alerting::rules::AlertState;
-use tachometer_query::Labels;
+use tachometer_diagnosis::Layout;
+use tachometer_query::{Labels, Settings};
+use test_support::promql::memory::MemorySource;
 
 /// Parses `name label=value …`.
 fn labels(text: &str) -> Labels {
@@ -188,6 +190,43 @@ fn a_remainder_is_not_counted_as_a_group() {
         let cause = Cause { node: None, alerts: vec![0, 1] };
         assert_eq!(cause.group_count(&alerts.each_ref()), 1, "{label}");
     }
+}
+
+#[test]
+fn partitions_of_different_topics_are_different_groups() {
+    let alerts = [
+        "RaftFollowerSilent topic=a partition=1 node=1 follower=3 hostname=x",
+        "RaftFollowerSilent topic=b partition=1 node=2 follower=3 hostname=y",
+        "OwnRule topic=b partition=1 node=1 follower=3 hostname=x",
+        "RaftLeaderUnstable topic=c partition=1 node=2 component=consensus",
+    ];
+    let alerts = alerts.map(labels);
+    let alerts = alerts.each_ref();
+    let row = |cause: Cause| (cause.group_count(&alerts), cause.node);
+    let found = Vec::from_iter(causes(&alerts).into_iter().map(row));
+    assert_eq!(found, [(2, Some("node 3".to_owned())), (1, None)]);
+}
+
+#[test]
+fn any_label_in_which_the_replicas_differ_separates_the_groups_of_undiagnosed_alerts() {
+    let mut source = MemorySource::default();
+    for tenant in ["a", "b"] {
+        let info = [("__name__", "raft_node_info"), ("node", "1"), ("tenant", tenant)];
+        source = source.with(&info, &[(0, 1.0)]);
+    }
+    let layout = Layout::default().next(&source, 0, &Settings::default(), &[]).unwrap();
+    let alerts = [
+        "Silent tenant=a node=1 follower=3",
+        "Flapping tenant=b node=1 component=consensus",
+        "Stale tenant=a",
+        "Stale tenant=b",
+    ];
+    let (alerts, annotations) = (alerts.map(labels), &Labels::empty());
+    let state = AlertState::Firing;
+    let alerts = alerts.each_ref().map(|labels| RowAlert { labels, annotations, state });
+    let found = rows(&alerts, &layout.clusters(), &layout.naming());
+    let found = Vec::from_iter(found.into_iter().map(|(cause, _)| cause.alerts));
+    assert_eq!(found, [vec![0], vec![1], vec![2, 3]]);
 }
 
 #[test]
