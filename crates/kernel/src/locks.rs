@@ -50,11 +50,16 @@ pub fn cut(cutter: &mut Cutter, timeout: Duration) -> Cut {
     cut
 }
 
-/// Makes a cut to free the retired slots now, for a registration that found no free slot. Returns
-/// `false` if no slots were retired, or if the cut was incomplete.
+/// Frees the retired slots now, for a registration that found no free slot. Returns `false` if
+/// nothing was retired, or if the first cut was incomplete.
 pub fn reclaim(timeout: Duration) -> bool {
     let mut cutter = cutter();
-    cutter.has_retired() && cut(&mut cutter, timeout).is_complete()
+    let has_freed = cutter.has_retired() && cut(&mut cutter, timeout).is_complete();
+    // The memory that the cut has dropped may have owned slots, which are retired only now.
+    if has_freed && cutter.has_retired() {
+        cut(&mut cutter, timeout);
+    }
+    has_freed
 }
 
 /// Frees retired slots and memory once enough have accumulated. Only a cut can free them, and a

@@ -35,6 +35,10 @@ impl Retired {
         Retired { collected: 0, slots: Vec::new(), memory: Vec::new() }
     }
 
+    pub(crate) fn is_empty(&self) -> bool {
+        self.slots.is_empty() && self.memory.is_empty()
+    }
+
     /// Ends the current batch, and returns it.
     pub(crate) fn collect(&mut self) -> Retired {
         self.collected += 1;

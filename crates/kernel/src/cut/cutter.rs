@@ -157,10 +157,11 @@ impl Cutter {
         self.histograms.version - 1
     }
 
-    /// Whether any retired slots are waiting for a cut to free them.
+    /// Whether any retired slots are waiting for a cut to free them, or any retired memory, which
+    /// [may own slots](crate::refs::drop_after_lookups).
     pub(crate) fn has_retired(&self) -> bool {
         let mut census = Census::begin();
-        !(self.retired.slots.is_empty() && RETIRED.lock().slots.is_empty())
+        !(self.retired.is_empty() && RETIRED.lock().is_empty())
             || self.referenced.iter().any(|range| !SlotRef::exists_in(range.keeper, &mut census))
     }
 

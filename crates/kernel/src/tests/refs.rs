@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::limits::MAX_THREAD_REFS;
-use crate::refs::{Owner, Ref, Slot, SlotRef, drop_orphans, has_overflowed};
+use crate::refs::{Owner, Ref, Slot, SlotRef, drop_after_lookups, drop_orphans, has_overflowed};
 use crate::retire;
 use crate::slots::SlotRange;
 use std::sync::Arc;
@@ -89,5 +89,22 @@ fn a_retired_slot_is_reused_only_after_its_last_reference() {
         assert_eq!(allocate(class, 3), first);
         cut();
         assert_eq!(count_and_sum(first + 2), (0, 0));
+    });
+}
+
+#[test]
+fn a_slot_whose_owner_waits_for_lookups_can_be_reclaimed() {
+    struct SlotOwner(SlotRange);
+    impl Drop for SlotOwner {
+        fn drop(&mut self) {
+            retire(self.0);
+        }
+    }
+    in_new_process(|| {
+        let class = Class::Histogram(2);
+        let slot = allocate(class, 1);
+        drop_after_lookups(Box::new(SlotOwner(SlotRange { class, slot: slot as usize, len: 1 })));
+        assert!(locks::reclaim(FOREVER) && !locks::reclaim(FOREVER));
+        assert_eq!(allocate(class, 1), slot);
     });
 }
