@@ -92,6 +92,8 @@ pub(crate) struct DynamicFamily {
     has_logged_label_count: AtomicBool,
     /// Whether two keys with the same text were logged.
     has_logged_shared_text: AtomicBool,
+    /// Whether it was logged that a series cannot expire, because another family has it too.
+    has_logged_shared_series: AtomicBool,
     members: Mutex<MemberList>,
     /// Receives the updates of label values that cannot become members, or all updates if the
     /// family was rejected.

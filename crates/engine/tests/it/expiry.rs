@@ -13,6 +13,7 @@ use tachometer::{
 };
 use test_support::causality::SetOnDrop;
 use test_support::manual_engine_with_clock;
+use test_support::process::isolated_stderr;
 use test_support::random::Random;
 use test_support::run_isolated;
 
@@ -514,4 +515,28 @@ fn the_idle_time_begins_when_a_long_timer_is_discarded() {
         assert_eq!(values_of(&fixture.snapshot_after(IDLE_TIMEOUT / 5), "wait").len(), 1);
     }
     assert_eq!(values_of(&fixture.expire_idle(), "wait"), BTreeMap::new());
+}
+
+#[test]
+fn a_series_that_cannot_expire_because_two_families_have_it_is_reported_once() {
+    let stderr = isolated_stderr(|| {
+        let registry = Registry::new();
+        let scope = registry.scope([("shard", "7")]).unwrap();
+        for (name, expires) in [("expiring_total", true), ("lasting_total", false)] {
+            let mut metric = registry.metric(name, "Calls.");
+            if expires {
+                metric = metric.expire_after(IDLE_TIMEOUT);
+            }
+            let of_all: Family<Counter, 2> = metric.family(["shard", "key"]).unwrap();
+            let of_scope: Family<Counter, 1> =
+                scope.metric(name, "Calls.").family(["key"]).unwrap();
+            for key in ["a", "b"] {
+                of_all.at(["7", key]).inc();
+                of_scope.at([key]).inc();
+            }
+        }
+    });
+    let Some(stderr) = stderr else { return };
+    assert_eq!(stderr.lines().count(), 1, "{stderr}");
+    assert!(stderr.contains("two families of \"expiring_total\""), "{stderr}");
 }

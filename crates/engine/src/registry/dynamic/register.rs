@@ -249,6 +249,7 @@ impl DynamicFamily {
             has_warned: AtomicBool::new(false),
             has_logged_label_count: AtomicBool::new(false),
             has_logged_shared_text: AtomicBool::new(false),
+            has_logged_shared_series: AtomicBool::new(false),
             members: Mutex::default(),
             overflow,
             overflowed_hashes: OnceBox::new(),
