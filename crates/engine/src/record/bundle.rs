@@ -310,7 +310,8 @@ macro_rules! bundle {
             ///
             /// # Errors
             /// Returns an error if a metric is already registered with a different definition, or
-            /// if there are too many series.
+            /// if there are too many series. The metrics before that one stay registered, and a
+            /// later call reuses them.
             #[inline]
             pub fn register(registry: &$crate::Registry) -> ::core::result::Result<Self, $crate::Error> {
                 Self::register_as(registry, Self::PREFIX, |metric| metric)
