@@ -13,7 +13,7 @@ pub(crate) mod prelude {
         gauge_methods, histogram_methods, int_gauge_methods, int_histogram_methods, timing_methods,
         unregister_method, up_down_methods,
     };
-    pub(crate) use crate::record::counter::{advance, whole_count};
+    pub(crate) use crate::record::counter::whole_count;
     pub(crate) use crate::record::float::cells::Observation;
     pub(crate) use crate::record::float::handles::warn_invalid;
     pub(crate) use crate::record::guard::GaugeGuard;
@@ -75,12 +75,13 @@ macro_rules! counter_methods {
         /// call it, they must do so outside any [group](crate::group).
         ///
         /// It cannot follow a total that resets, or several totals in a family's overflow series.
-        /// A total that is over a tenth too low logs a warning, once in the process, and so does
-        /// one for an overflow series.
+        /// A total that is over a tenth too low logs a warning, at most once for each counter and 64
+        /// times in the process. The first total for an overflow series also logs one. To follow a
+        /// total that resets, [add](Self::add) the differences instead.
         #[inline]
         #[doc(alias = "absolute")]
         pub fn advance_to($($by)? self, total: u64) {
-            self.target().with_series(IfMissing::Create, |place, guard| advance(place.slot, guard, total));
+            Target::advance_to(self.target(), total);
         }
 
         /// Returns the current count, which includes every update that happens before the call. It

@@ -1,7 +1,7 @@
 //! What every way of recording has in common: a [`Target`] finds a series, and a [`Change`] says
 //! what to do to it. The public methods in [`methods`](super::methods) combine the two.
 
-use super::counter::add_slowly;
+use super::counter::{add_slowly, advance};
 use super::current_trace::TraceIds;
 use super::float::cells::{ExactBuckets, Observation, TracedObservation};
 use super::gauge::change_slowly;
@@ -63,6 +63,17 @@ pub(crate) trait Target: Record {
     ) -> Option<T>;
 
     fn unregister(self);
+
+    /// Raises a counter to `total`.
+    #[inline]
+    fn advance_to(self, total: u64) {
+        self.with_series(IfMissing::Create, |place, guard| {
+            advance(place.slot, guard, total, |n| {
+                update_at(place, move |slot| Update::Add { slot, n });
+                true
+            })
+        });
+    }
 
     /// Returns the series as a value that borrows nothing.
     #[inline(always)]
@@ -306,4 +317,27 @@ pub(crate) fn update_at(place: Place, change: impl Change) {
     if !change.try_apply(place) {
         change.apply_slowly(place);
     }
+}
+
+/// Applies `change` to the series of `guard`. Returns `false` without an effect if that has ended.
+///
+/// The check is inside the update, and a series' final value comes from a cut that began after the
+/// series ended. So either that cut waits for the update, or the update sees the end. The loom model
+/// is `first_update_through_a_handle` in `loom-tests/tests/models/expiry.rs`.
+#[inline(always)]
+pub(super) fn update_unless_ended(guard: &SlotGuard, change: &impl Change) -> bool {
+    if let Some(access) = FastAccess::try_enter()
+        && !guard.is_unregistered()
+    {
+        if !change.try_apply_in(&access, guard.place()) {
+            change.write(guard.place(), &|update| access.apply(update));
+        }
+        return true;
+    }
+    let access = Access::enter();
+    let is_live = !guard.is_unregistered();
+    if is_live {
+        change.apply_in(&access, guard.place());
+    }
+    is_live
 }

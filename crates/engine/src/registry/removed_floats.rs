@@ -8,6 +8,8 @@
 //! then takes the lock finds the note.
 
 use super::allocation::is_float;
+use super::dynamic::DynamicFamily;
+use super::dynamic::key::Packed;
 use super::registration::Flag;
 use super::{Registration, RegistryInner, SlotGuard, Tables};
 use std::sync::Arc;
@@ -51,9 +53,13 @@ impl RegistryInner {
 }
 
 impl SlotGuard {
-    /// Looks up the labels of this series again, if another thread has recently removed it. Returns
-    /// `None` otherwise, and if its family no longer exists.
-    pub(crate) fn look_up_again(&self) -> Option<SlotGuard> {
+    /// Calls `f` with the family and the label values of this series, if another thread has recently
+    /// removed it. Returns `None` otherwise, and if its family no longer exists.
+    #[inline]
+    pub(crate) fn with_former_key<T>(
+        &self,
+        f: impl FnOnce(&Arc<DynamicFamily>, &[Packed<'_>]) -> T,
+    ) -> Option<T> {
         // A thread that is inside the engine cannot take the registry's lock.
         drop(Busy::begin()?);
         let (registration, labels) = self.series();
@@ -69,6 +75,6 @@ impl SlotGuard {
             let mut families = metric.dynamic_families.iter().map(|entry| &entry.family);
             families.find(|family| family.with_values_of(labels, |_| ()).is_some()).cloned()
         })?;
-        family.with_values_of(labels, |values| family.acquire(values, None))
+        family.with_values_of(labels, |values| f(&family, values))
     }
 }

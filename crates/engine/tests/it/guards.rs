@@ -181,6 +181,23 @@ fn a_counter_says_what_it_cannot_follow_or_add() {
 }
 
 #[test]
+fn the_reset_of_one_total_does_not_silence_that_of_another() {
+    let stderr = isolated_stderr(|| {
+        let registry = Registry::new();
+        let counters = ["reads_total", "writes_total"].map(|name| registry.counter(name, "Calls."));
+        for counter in counters.map(Result::unwrap) {
+            for total in [100, 1, 2] {
+                counter.advance_to(total);
+            }
+        }
+    });
+    let Some(stderr) = stderr else { return };
+    for name in ["reads_total", "writes_total"] {
+        assert_eq!(stderr.matches(name).count(), 1, "{stderr}");
+    }
+}
+
+#[test]
 fn threads_that_follow_one_total_count_it_once() {
     let reads = Registry::new().counter("reads_total", "Reads.").unwrap();
     let total = std::sync::atomic::AtomicU64::new(1 << 20);

@@ -3,14 +3,15 @@
 use super::element::Element;
 use super::table::SeriesTable;
 use crate::Kind;
+use crate::record::counter::advance;
 use crate::record::owned::OwnedSeries;
-use crate::record::target::{Change, IfMissing, Record, Storage, Target};
+use crate::record::target::{Change, IfMissing, Record, Storage, Target, update_unless_ended};
 use crate::registry::SlotGuard;
 use crate::registry::allocation::{NO_HDR_SLOT, Place};
 use crate::registry::dynamic::key::Packed;
 use crate::registry::dynamic::{Format, Purpose, SeriesReservation};
 use std::marker::PhantomData;
-use tachometer_kernel::record::FastAccess;
+use tachometer_kernel::record::{FastAccess, Update};
 use tachometer_model::durations::DurationScale;
 
 /// The label values of a lookup.
@@ -81,6 +82,16 @@ impl<M: Element, K: Key> Search<'_, M, K> {
             let removals = table.family.removal_count();
             self.reservation = SeriesReservation::new(removals, self.place().is_some());
         }
+    }
+
+    /// Returns a guard that keeps the series allocated, or `None` if there is no series.
+    #[inline]
+    fn guard(&self, if_missing: IfMissing) -> Option<SlotGuard> {
+        let family = &self.table.filter(|table| !table.family.has_ended())?.family;
+        self.key.with_format(|hash, values, format| match if_missing {
+            IfMissing::Create => Some(family.acquire_slowly(hash, values, format, Purpose::Update)),
+            IfMissing::Skip => family.peek(hash, values, format),
+        })
     }
 
     /// Finds or creates the series. Returns `None` if it could not be created.
@@ -167,12 +178,24 @@ impl<M: Element, K: Key> Target for Search<'_, M, K> {
         if_missing: IfMissing,
         f: impl FnOnce(Place, Option<&SlotGuard>) -> T,
     ) -> Option<T> {
-        let family = &self.table.filter(|table| !table.family.has_ended())?.family;
-        let guard = self.key.with_format(|hash, values, format| match if_missing {
-            IfMissing::Create => Some(family.acquire_slowly(hash, values, format, Purpose::Update)),
-            IfMissing::Skip => family.peek(hash, values, format),
-        })?;
+        let guard = self.guard(if_missing)?;
         Some(f(guard.place(), Some(&guard)))
+    }
+
+    /// The difference is computed outside the update, so the series can be removed before it. The
+    /// total then belongs to a new series.
+    fn advance_to(self, total: u64) {
+        let mut ended: Option<SlotGuard> = None;
+        while let Some(guard) = self.guard(IfMissing::Create) {
+            let try_add = |n| update_unless_ended(&guard, &move |slot| Update::Add { slot, n });
+            // If the lookup finds the ended series again, there is no other to record in.
+            if ended.is_some_and(|ended| ended.slot() == guard.slot())
+                || advance(guard.place().slot, Some(&guard), total, try_add)
+            {
+                return;
+            }
+            ended = Some(guard);
+        }
     }
 
     fn unregister(self) {

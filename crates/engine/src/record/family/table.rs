@@ -50,7 +50,7 @@ impl SeriesTable {
     /// It does not create a series that was removed after `reservation` was made.
     #[cold]
     #[inline(never)]
-    pub(super) fn update(
+    pub(in crate::record) fn update(
         &self,
         hash: u64,
         values: &[Packed<'_>],

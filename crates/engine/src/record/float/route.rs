@@ -1,15 +1,15 @@
 //! Keeps the update that follows a lookup in a float family from being lost to a removal.
 //!
-//! The first update through a handle from a family checks, inside the update, that the series has
-//! not ended. A series' final value comes from a cut that began after the series ended. So either
-//! that cut waits for the update, or the update sees the end and looks the series up again. The
-//! loom model is `first_update_through_a_handle` in `loom-tests/tests/models/expiry.rs`.
+//! The first update through a handle from a family is made only [if the series has not
+//! ended](update_unless_ended). Otherwise it becomes an update through the family's lookup.
 
-use crate::record::target::Change;
+use crate::record::family::table::SeriesTable;
+use crate::record::target::{Change, update_unless_ended};
 use crate::registry::SlotGuard;
+use crate::registry::dynamic::{SeriesReservation, hash_of};
 use std::sync::atomic::{AtomicU32, Ordering};
 use tachometer_kernel::limits::MAX_SCALARS;
-use tachometer_kernel::record::{Access, FastAccess};
+use tachometer_kernel::record::Access;
 
 /// The route of a handle before its first update. It exceeds every slot, so the bounds check of
 /// each fast path rejects it.
@@ -53,31 +53,28 @@ impl Route {
     /// Applies `change`, after the fast path has refused it.
     #[inline]
     pub(super) fn apply(&self, guard: &SlotGuard, change: &impl Change) {
-        let mut must_check = self.slot() == UNUSED;
-        if must_check
-            && let Some(access) = FastAccess::try_enter()
-            && !guard.is_unregistered()
-        {
+        if self.slot() == UNUSED {
+            if update_unless_ended(guard, change) {
+                return self.settle(guard);
+            }
+            // The route stays unused, so that the next update finds the successor too.
+            if update_successor(guard, change) {
+                return;
+            }
             self.settle(guard);
-            if !change.try_apply_in(&access, guard.place()) {
-                change.write(guard.place(), &|update| access.apply(update));
-            }
-            return;
         }
-        let mut successor = None;
-        loop {
-            let target = successor.as_ref().unwrap_or(guard);
-            let access = Access::enter();
-            if !(must_check && target.is_unregistered()) {
-                // After an update of a successor, the next update must find the successor too.
-                if successor.is_none() {
-                    self.settle(guard);
-                }
-                return change.apply_in(&access, target.place());
-            }
-            drop(access);
-            successor = target.look_up_again();
-            must_check = successor.is_some();
-        }
+        change.apply_in(&Access::enter(), guard.place());
     }
+}
+
+/// Applies `change` to whichever series now has the labels of `ended`. Returns `false` without an
+/// effect unless another thread has recently removed `ended` from its family.
+#[cold]
+#[inline]
+fn update_successor(ended: &SlotGuard, change: &dyn Change) -> bool {
+    let updated = ended.with_former_key(|family, values| {
+        let table = SeriesTable::new(family.clone());
+        table.update(hash_of(values), values, None, SeriesReservation::NONE, change);
+    });
+    updated.is_some()
 }
