@@ -1,9 +1,10 @@
 //! One of three processes, each with a replica of every group. Logs are in memory, and messages go over UDP.
 //!
-//! It prints its two addresses. Then it reads a line with those of all nodes, and a line for each fault.
-//! For the line [`USAGE`], it prints what monitoring has taken so far.
+//! It reads a line with its [saved](crate::disk) logs, and prints its two addresses. Then it reads a line with those of
+//! all nodes, and a line for each fault. For the line [`USAGE`], it prints what monitoring has taken so far.
 
-use crate::{BUSY_GROUPS, FAULTY_GROUP, Fault, GROUPS, Result, group_name};
+use crate::plan::Fault;
+use crate::{BUSY_GROUPS, FAULTY_GROUP, Result, disk, group_name};
 use protobuf::Message as _;
 use raft::eraftpb::{ConfChange, ConfChangeType, Entry, EntryType, Message};
 use raft::storage::MemStorage;
@@ -27,8 +28,8 @@ pub const USAGE: &str = "usage";
 const HEARTBEAT_TICKS: usize = 5;
 const CLIENT_TIMEOUT: Duration = Duration::from_secs(5);
 const MAX_DATAGRAM_BYTES: usize = 65_507;
-/// While groups come and go, these stay. One of the others is replaced in each tick, the oldest first.
-const LASTING_GROUPS: usize = GROUPS - 50;
+/// While groups come and go, one of the last this many is replaced in each tick, the oldest first.
+const PASSING_GROUPS: usize = 50;
 
 struct Write {
     index: u64,
@@ -48,7 +49,11 @@ struct Replica {
     is_removing: bool,
 }
 
-fn raw_node(id: u64, election_tick: usize) -> Result<RawNode<MemStorage>> {
+fn raw_node(
+    id: u64,
+    election_tick: usize,
+    saved: Option<&disk::Saved>,
+) -> Result<RawNode<MemStorage>> {
     let config = Config {
         election_tick,
         heartbeat_tick: HEARTBEAT_TICKS,
@@ -57,6 +62,9 @@ fn raw_node(id: u64, election_tick: usize) -> Result<RawNode<MemStorage>> {
         ..Config::new(id)
     };
     let storage = MemStorage::new_with_conf_state((1..=3, []));
+    if let Some(saved) = saved {
+        disk::restore(&storage, saved)?;
+    }
     Ok(RawNode::new(&config, storage, &slog::Logger::root(slog::Discard, slog::o!()))?)
 }
 
@@ -67,7 +75,8 @@ impl Replica {
         let mut node = probe.follow(node);
         // Node 3 leads no busy group, so that cutting it off fails no write.
         let leaders = if group < BUSY_GROUPS { 2 } else { 3 };
-        if group as u64 % leaders + 1 == id {
+        let is_new = node.raft.term == 0;
+        if is_new && group as u64 % leaders + 1 == id {
             node.campaign()?;
         }
         let (requests, waiting) = (probe.requests(), VecDeque::new());
@@ -148,6 +157,8 @@ struct Host {
     id: u64,
     election_ticks: usize,
     groups: Groups,
+    /// The number of groups at the start.
+    first_groups: usize,
     /// By the number of their group.
     replicas: BTreeMap<usize, Replica>,
     /// Since when groups come and go, and how many have.
@@ -174,13 +185,13 @@ impl Host {
         while let Some((began, replaced)) = self.churn
             && began.elapsed() > TICK * u32::try_from(replaced)?
         {
-            if let Some(Replica { node, probe, .. }) =
-                self.replicas.remove(&(LASTING_GROUPS + replaced))
+            let new = self.first_groups + replaced;
+            if let Some(Replica { node, probe, .. }) = self.replicas.remove(&(new - PASSING_GROUPS))
             {
                 drop(node);
                 probe.unregister();
             }
-            self.start_group(GROUPS + replaced, raw_node(self.id, self.election_ticks)?)?;
+            self.start_group(new, raw_node(self.id, self.election_ticks, None)?)?;
             self.churn = Some((began, replaced + 1));
         }
         Ok(())
@@ -248,21 +259,38 @@ impl Host {
             Fault::Death | Fault::SlowElections => std::process::exit(1),
             Fault::Moves => self.replicas.values_mut().try_for_each(Replica::remove_third)?,
             Fault::Churn => self.churn = Some((Instant::now(), 0)),
+            Fault::Reboot => {
+                let mut logs = Vec::new();
+                for replica in self.replicas.values() {
+                    logs.push(disk::save(&replica.node.raft)?);
+                }
+                println!("{}", serde_json::to_string(&logs)?);
+                std::process::exit(1);
+            }
         }
         Ok(())
     }
 }
 
-/// Runs with the configuration `settings` until its input ends.
-pub fn run(id: u64, election_ticks: usize, groups: usize, settings: &str) -> Result {
+/// Runs with the configuration `settings` until its input ends. `addresses` are those for its peers and for scrapes.
+pub fn run(
+    id: u64,
+    election_ticks: usize,
+    groups: usize,
+    settings: &str,
+    addresses: [&str; 2],
+) -> Result {
+    let mut line = String::new();
+    std::io::stdin().read_line(&mut line)?;
+    let logs: Vec<disk::Saved> = serde_json::from_str(&line)?;
     let mut nodes = Vec::new();
-    for _ in 0..groups {
-        nodes.push(raw_node(id, election_ticks)?);
+    for group in 0..groups {
+        nodes.push(raw_node(id, election_ticks, logs.get(group))?);
     }
     let resident_before = resident_bytes();
     let (config, shared) = tachometer::config::Config::parse_all(settings)?;
-    let monitor = Monitor::builder().config(config, shared).listen("127.0.0.1:0").start()?;
-    let socket = UdpSocket::bind("127.0.0.1:0")?;
+    let monitor = Monitor::builder().config(config, shared).listen(addresses[1]).start()?;
+    let socket = UdpSocket::bind(addresses[0])?;
     let listener = monitor.listener().ok_or("there is no listener")?;
     println!("{} {}", socket.local_addr()?, listener.local_addr());
     let (sender, lines) = mpsc::channel();
@@ -272,6 +300,7 @@ pub fn run(id: u64, election_ticks: usize, groups: usize, settings: &str) -> Res
         id,
         election_ticks,
         groups: Groups::register(Registry::global())?,
+        first_groups: groups,
         replicas: BTreeMap::new(),
         churn: None,
         socket,

@@ -1,0 +1,56 @@
+//! Starts the server that scrapes the nodes and evaluates the rules.
+
+use std::process::{Command, Stdio};
+use test_support::servers::Server;
+
+/// Of both scrapes and evaluations.
+pub const PROMETHEUS_INTERVAL: &str = "15s";
+pub const FLEET_INTERVAL: &str = "5s";
+
+#[derive(Clone, Copy, Debug)]
+pub enum Evaluator {
+    /// Prometheus, with the files of `tacho generate prometheus`.
+    Prometheus,
+    /// `tacho fleet`.
+    Fleet,
+}
+
+impl Evaluator {
+    /// `targets` are the `--target` arguments for `tacho`.
+    pub fn start(self, tacho: &str, targets: &[String]) -> Server {
+        match self {
+            Evaluator::Prometheus => start_prometheus(tacho, targets),
+            Evaluator::Fleet => start_fleet(tacho, targets),
+        }
+    }
+}
+
+fn start_prometheus(tacho: &str, targets: &[String]) -> Server {
+    Server::start_with_ready_path("prometheus", 1, "/-/ready", |folder, ports| {
+        let mut generate = Command::new(tacho);
+        generate.args([
+            "generate",
+            "prometheus",
+            "--bundle",
+            "raft",
+            "--interval",
+            PROMETHEUS_INTERVAL,
+        ]);
+        generate.args(targets).arg("--out").arg(folder).stdout(Stdio::null());
+        let status = generate.status().unwrap_or_else(|error| panic!("{tacho}: {error}"));
+        assert!(status.success(), "{generate:?} ended with {status}");
+        let mut command = Command::new("prometheus");
+        command.current_dir(folder).arg(format!("--web.listen-address={}", ports[0]));
+        command.args(["--config.file=prometheus.yml", "--storage.tsdb.path=data"]);
+        command
+    })
+}
+
+fn start_fleet(tacho: &str, targets: &[String]) -> Server {
+    Server::start_with_ready_path("fleet", 1, "/api/v1/alerts", |folder, ports| {
+        let mut command = Command::new(tacho);
+        command.current_dir(folder).args(["fleet", "--interval", FLEET_INTERVAL]).args(targets);
+        command.arg(format!("--listen={}", ports[0]));
+        command
+    })
+}
