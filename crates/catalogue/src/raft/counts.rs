@@ -25,6 +25,8 @@ const UNMISSED: &str = "raft:groups_unmissed:count";
 /// The recorded series for each *promoted* replica, which is one that has series of its own besides
 /// those that its node's groups share. It has the labels of the replica's own series.
 const PROMOTED: &str = "raft:group_promoted:info";
+/// The replicas that have just ceased to be [`PROMOTED`], or whose node is no longer visible.
+const DEMOTED: &str = "raft:group_demoted:info";
 /// The [`PROMOTED`] replicas whose group is known to have a serving leader, because all groups of
 /// their node have one.
 pub(super) const SERVED: &str = "raft:group_served:info";
@@ -77,12 +79,15 @@ impl RecordsCounts for Series {
              unless (raft_isr_size > 0 and raft_quorum_absent_seconds == 0)"
         );
         let partial = format!(
-            "group without ({nodes}) ({PROMOTED} unless {PROMOTED} offset 5s or {PROMOTED} offset 5s unless {PROMOTED}) \
+            "group without ({nodes}) ({PROMOTED} unless {PROMOTED} offset 5s or {DEMOTED}) \
              or count without ({nodes}) ({PROMOTED}) < max without ({nodes}) (raft_cluster_size)"
         );
+        // A replica that was demoted and promoted again counted the time between in the shared
+        // series. Its own counter then understates its service, so its gauge has to agree.
         let interrupted = format!(
             "max without ({nodes}) ({PROMOTED} * rate(raft_serving_seconds_total[1m]) < 0.5 and raft_isr_size offset 1m > 0 \
-             and changes(raft_current_term[1m]) == 0 and max_over_time(raft_serving[20s]) == 1)"
+             and changes(raft_current_term[1m]) == 0 and max_over_time(raft_serving[20s]) == 1 \
+             unless (last_over_time({DEMOTED}[1m]) unless avg_over_time(raft_serving[1m]) < 0.5))"
         );
         // `topk` picks one ID for each node. A node with several IDs would otherwise make the join
         // fail, and with it the rule for all other nodes.
@@ -105,6 +110,7 @@ impl RecordsCounts for Series {
         self.step(UNSERVED, unserved_groups(&nodes))
             .step(UNMISSED, unmissed)
             .step(PROMOTED, PROMOTED_REPLICAS)
+            .step(DEMOTED, format!("{PROMOTED} offset 5s unless {PROMOTED}"))
             .step(SERVED, served)
             .step(PARTIAL, partial)
             .step(INTERRUPTED, interrupted)

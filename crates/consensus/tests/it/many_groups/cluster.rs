@@ -142,6 +142,10 @@ impl Cluster {
         group_directory(&self.registry).set_pinned(&Vec::from_iter(groups.into_iter().map(name)));
     }
 
+    pub fn pin_on_node(&self, (group, id): Place) {
+        self.targets[&id].groups().pin(name(group));
+    }
+
     pub fn campaign(&mut self, place: Place) {
         self.replicas.get_mut(&place).unwrap().node.campaign().unwrap();
         self.deliver(place.0);

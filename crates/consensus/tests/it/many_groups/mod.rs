@@ -7,6 +7,7 @@ mod canary;
 mod cluster;
 mod counts;
 mod fault;
+mod gaps;
 mod group;
 mod loss;
 mod routine;

@@ -174,6 +174,27 @@ fn ignored_votes_after_the_loss_of_one_node_are_quiet_but_the_loss_of_two_pages(
     lose_one_node_and_then_another(3, 1);
 }
 
+/// A leader promotes a group when a node goes, demotes it a minute later, and promotes it again when that node returns.
+#[test]
+fn a_leader_that_promotes_a_group_again_is_quiet() {
+    Cluster::with(|cluster| {
+        // Each group has the length of its gap as its number.
+        const GAPS: [u64; 2] = [32, 45];
+        for group in GAPS {
+            cluster.create(group, [1, 2, 3]);
+            // The rule engine holds an alert back if the series of all replicas have the gap.
+            cluster.pin_on_node((group, 2));
+        }
+        cluster.pin(GAPS);
+        cluster.wait(35);
+        for second in 0..65 {
+            cluster.pin(GAPS.into_iter().filter(|gap| second >= *gap));
+            cluster.wait(1);
+        }
+        cluster.assert_quiet(None);
+    });
+}
+
 #[test]
 fn a_first_election_is_quiet_but_one_that_nobody_answers_pages() {
     Cluster::with(|cluster| {

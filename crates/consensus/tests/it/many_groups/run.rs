@@ -152,6 +152,10 @@ impl Target {
         }
     }
 
+    pub fn groups(&self) -> &Groups {
+        self.groups.as_ref().unwrap()
+    }
+
     pub fn die(&mut self) {
         self.scope.unregister();
         self.up = Target::scrape(&self.scope, false);
