@@ -8,7 +8,7 @@ use serde::ser::SerializeMap;
 use serde::{Serialize, Serializer};
 use tachometer::Unit;
 
-use crate::load::Totals;
+use crate::load::{LATE_AFTER, Totals};
 use crate::raft::config::LogKind;
 use crate::report::format_value;
 use crate::system::Descriptor;
@@ -120,6 +120,9 @@ pub struct Summary {
     pub acknowledged: u64,
     pub failed: u64,
     pub retried: u64,
+    /// The acknowledged operations that were [late](LATE_AFTER), if the load had a fixed rate.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub late: Option<u64>,
     /// Acknowledged operations per second.
     pub per_second: f64,
     pub distributions: Vec<Distribution>,
@@ -135,6 +138,7 @@ impl Summary {
     /// Creates a summary without the engine's measurements.
     pub fn new(setup: Setup, duration: Duration, totals: Totals) -> Self {
         Self {
+            late: setup.rate.map(|_| totals.late),
             setup,
             metrics: false,
             duration,
@@ -163,6 +167,9 @@ impl fmt::Display for Summary {
             ("retries".to_owned(), format_integer(self.retried)),
         ];
         write_facts(f, rows)?;
+        if let Some(late) = self.late {
+            write_facts(f, [(format!("{operations} over {LATE_AFTER:?}"), format_integer(late))])?;
+        }
         write_distributions(f, &self.distributions)?;
         if !self.engine.is_empty() {
             writeln!(f, "\nthe engine")?;
@@ -231,7 +238,7 @@ mod tests {
     use crate::timeline::Event;
 
     fn summary() -> Summary {
-        let totals = Totals { acknowledged: 1_234_567, failed: 0, retried: 12 };
+        let totals = Totals { acknowledged: 1_234_567, failed: 0, retried: 12, late: 0 };
         let row = Distribution {
             name: "proposal to commit".to_owned(),
             one_in: NonZeroU32::MIN,
@@ -275,6 +282,15 @@ events
     1.5s  node 2, the leader, was shut down
 ";
         assert_eq!(summary().to_string(), expected);
+    }
+
+    #[test]
+    fn only_a_run_with_a_fixed_rate_has_late_operations() {
+        assert_eq!(summary().late, None);
+        let setup = Flags::setup(&Cli::parse_from(["tacho", "--rate", "5"]).raft);
+        let totals = Totals { late: 7, ..Totals::default() };
+        let text = Summary::new(setup, Duration::from_secs(1), totals).to_string();
+        assert!(text.ends_with("  writes over 250ms                        7\n"), "{text}");
     }
 
     #[test]

@@ -18,6 +18,10 @@ use tokio::time::{Instant, Interval, interval_at};
 /// How long clients may take to finish their in-flight operations when the load stops.
 const GRACE_PERIOD: Duration = Duration::from_secs(1);
 
+/// An operation is late if it is acknowledged this long after it was due. The alerts expect the
+/// same latency by default.
+pub const LATE_AFTER: Duration = Duration::from_millis(250);
+
 /// The number of operations by outcome, and the number of retries.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Totals {
@@ -25,6 +29,9 @@ pub struct Totals {
     pub failed: u64,
     /// The number of retries. An operation that is retried twice counts twice.
     pub retried: u64,
+    /// The acknowledged operations that were [late](LATE_AFTER). Only a load with a fixed rate
+    /// counts them, because the others measure throughput, and so must not read the clock.
+    pub late: u64,
 }
 
 /// An operation that missed its deadline. It may still have taken effect.
@@ -60,6 +67,7 @@ struct Counters {
     acknowledged: AtomicU64,
     failed: AtomicU64,
     retried: AtomicU64,
+    late: AtomicU64,
 }
 
 /// Adds without an atomic read-modify-write, so `cell` must have a single writer.
@@ -77,6 +85,8 @@ pub struct Worker {
     is_stopped: Arc<AtomicBool>,
     /// Ticks when an operation is due, if the load has a fixed rate.
     schedule: Option<Interval>,
+    /// When the latency of the current operation began, if the load has a fixed rate.
+    began_at: Option<Instant>,
 }
 
 impl Worker {
@@ -101,7 +111,15 @@ impl Worker {
     pub async fn wait_until_due(&mut self) -> Duration {
         let Some(schedule) = &mut self.schedule else { return Duration::ZERO };
         let ready = Instant::now();
-        ready.saturating_duration_since(schedule.tick().await)
+        let overdue = ready.saturating_duration_since(schedule.tick().await);
+        self.began_at = Some(Instant::now() - overdue);
+        overdue
+    }
+
+    /// Like [`Worker::wait_until_due`], for an operation whose latency begins when it is sent.
+    pub(crate) async fn wait_until_due_and_forget_delay(&mut self) {
+        let overdue = self.wait_until_due().await;
+        self.began_at = self.began_at.map(|due_at| due_at + overdue);
     }
 
     /// Counts an operation's outcome. `Ok` holds the number of retries.
@@ -114,6 +132,9 @@ impl Worker {
         add(count, 1);
         if retries > 0 {
             add(&counters.retried, retries);
+        }
+        if outcome.is_ok() && self.began_at.is_some_and(|at| at.elapsed() > LATE_AFTER) {
+            add(&counters.late, 1);
         }
     }
 }
@@ -146,7 +167,7 @@ impl Load {
                 interval_at(start + spacing * number as u32, spacing * clients as u32)
             });
             let (all_counters, is_stopped) = (all_counters.clone(), is_stopped.clone());
-            let worker = Worker { number, all_counters, is_stopped, schedule };
+            let worker = Worker { number, all_counters, is_stopped, schedule, began_at: None };
             tasks.spawn(target.client_task(worker));
         }
         Self { all_counters, is_stopped, clients: tasks }
@@ -160,6 +181,7 @@ impl Load {
             totals.acknowledged += counters.acknowledged.load(Ordering::Relaxed);
             totals.failed += counters.failed.load(Ordering::Relaxed);
             totals.retried += counters.retried.load(Ordering::Relaxed);
+            totals.late += counters.late.load(Ordering::Relaxed);
         }
         totals
     }
@@ -190,7 +212,7 @@ mod tests {
     async fn the_operations_after_a_stall_are_timed_from_when_they_were_due() {
         let schedule = Some(interval_at(Instant::now(), Duration::from_millis(10)));
         let (all_counters, is_stopped) = Default::default();
-        let mut worker = Worker { number: 0, all_counters, is_stopped, schedule };
+        let mut worker = Worker { number: 0, all_counters, is_stopped, schedule, began_at: None };
         tokio::time::advance(Duration::from_millis(25)).await;
         // The clock may have started just now.
         let sent = Stamp::from_bits(Stamp::now().to_bits() + (1 << 40));
@@ -199,5 +221,21 @@ mod tests {
             assert_eq!((sent.ns_since(sent.earlier_by(overdue)) as f64 / 1e6).round(), expected_ms);
             assert_eq!(Stamp::NONE.earlier_by(overdue), Stamp::NONE);
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_acknowledged_operation_is_late_from_when_it_was_due() {
+        let schedule = Some(interval_at(Instant::now(), Duration::from_millis(100)));
+        let (all_counters, is_stopped) = (Arc::from([Counters::default()]), Arc::default());
+        let mut worker = Worker { number: 0, all_counters, is_stopped, schedule, began_at: None };
+        worker.wait_until_due().await;
+        tokio::time::advance(Duration::from_millis(500)).await;
+        worker.count_outcome(Err(TimedOut { timeout: Duration::from_millis(500), retries: 0 }));
+        // These are 400, 300, 200 and 100 ms overdue.
+        for _ in 0..4 {
+            worker.wait_until_due().await;
+            worker.count_outcome(Ok(0));
+        }
+        assert_eq!(worker.all_counters[0].late.load(Ordering::Relaxed), 2);
     }
 }

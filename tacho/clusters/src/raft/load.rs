@@ -43,7 +43,7 @@ async fn write_to_each_group(active_groups: ActiveGroups, mut worker: Worker) {
     let mut writes = 0;
     while !worker.is_stopped() {
         // The time by which a write is overdue is left out, because another group has caused it.
-        worker.wait_until_due().await;
+        worker.wait_until_due_and_forget_delay().await;
         // The clients start at evenly spaced groups, and move on by one group per write. Holding
         // `group` delays its removal until the write completes.
         let group = active_groups.nth(index * active_groups.count() as u64 / clients + writes);
