@@ -102,7 +102,12 @@ fn top_follows_a_cluster_through_a_restart() {
     });
     take_picture(&mut terminal);
 
-    // Switch to another section, and enter an expression.
+    terminal.press("?");
+    terminal.wait_for_row(&["pause or resume"]);
+    terminal.press("?");
+    terminal.wait_without("pause or resume");
+
+    // Switch to the next section, which is about Raft and not about the process, and enter an expression.
     terminal.press(RIGHT);
     terminal.wait_for_row(&["╭ In-sync replicas ─"]);
     terminal.wait_without("╭ Slowest operations");
