@@ -158,6 +158,8 @@ async fn all_reachable_metrics_are_filled_and_consistent() {
     until("all derived metrics exist", || has_all_derived_metrics(address)).await;
     let scraped = scrape();
     assert!(missing.is_empty(), "never filled: {missing:?}");
+    // The manual says that only queries have the results of recording rules.
+    assert!(DERIVED.iter().all(|name| !scraped.has_data(&format!("hotstuff_{name}"))));
     scraped.assert_histograms_are_consistent();
     assert!(scraped.samples("hotstuff_current_view").count() == REPLICAS as usize);
     for block in 0..=height(&cluster, LIGHTEST_REPLICA).min(target_height) {
