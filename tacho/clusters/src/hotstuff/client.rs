@@ -5,8 +5,9 @@
 //! transaction has a *nonce* (a sequence number per account), and replicas ignore a repeated nonce.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
+use tachometer::facade::consensus::Reply;
 use tokio::time::Instant;
 
 use super::config::{REPLICAS, ReplicaId};
@@ -62,17 +63,47 @@ impl Client {
 
     /// Sets `account` to `value`, and waits for the commit. No other client may use the account.
     pub async fn put(&mut self, account: u64, value: Value) -> Result<Receipt, TimedOut> {
+        self.put_overdue(account, value, Duration::ZERO).await
+    }
+
+    /// Like [`Client::put`], for a transaction whose latency began `overdue` ago. Without that time,
+    /// a halt would seem to delay only one transaction of each client.
+    pub(super) async fn put_overdue(
+        &mut self,
+        account: u64,
+        value: Value,
+        overdue: Duration,
+    ) -> Result<Receipt, TimedOut> {
+        // One replica reports the request: the home replica, or the next one that runs.
+        let (before, from_home) = self.replicas.split_at(Self::home_replica(account) as usize - 1);
+        let request = from_home.iter().chain(before).find_map(|it| it.probe().start_request());
+        let result = self.submit(account, value, overdue).await;
+        if let Some(request) = request {
+            request.reply(Reply::of(&result));
+        }
+        result
+    }
+
+    /// Submits a transaction until it is confirmed, or its time is up.
+    async fn submit(
+        &mut self,
+        account: u64,
+        value: Value,
+        overdue: Duration,
+    ) -> Result<Receipt, TimedOut> {
         self.last_nonce += 1;
         let nonce = self.last_nonce;
         let home = &self.replicas[Self::home_replica(account) as usize - 1];
-        let submitted_at = home.probe().stamp();
+        let submitted_at = home.probe().stamp().earlier_by(overdue);
+        // The replicas receive it at the same time, so one reading of the clock serves them all.
+        let arrived_at = home.probe().system_time().map(|now| now - overdue);
         let transaction = Transaction { account, nonce, value };
         let deadline = Instant::now() + TRANSACTION_TIMEOUT;
         let mut retries = 0;
         loop {
             let confirmation = self.confirmations.add_waiter(account, nonce);
             let is_retry = retries > 0;
-            if self.offer(transaction, is_retry) {
+            if self.offer(transaction, arrived_at, is_retry) {
                 if let Ok(Ok(())) = tokio::time::timeout(ATTEMPT_TIMEOUT, confirmation).await {
                     home.probe().transaction_confirmed(submitted_at);
                     return Ok(Receipt { nonce, retries });
@@ -95,11 +126,13 @@ impl Client {
 
     /// Submits `transaction` to all running replicas, and returns whether any accepted it. On a
     /// retry, some replicas may already have the transaction.
-    fn offer(&self, transaction: Transaction, is_retry: bool) -> bool {
+    fn offer(
+        &self,
+        transaction: Transaction,
+        arrived_at: Option<SystemTime>,
+        is_retry: bool,
+    ) -> bool {
         let mut is_accepted = false;
-        // The replicas receive it at the same time, so one reading of the clock serves them all.
-        let home = &self.replicas[Self::home_replica(transaction.account) as usize - 1];
-        let arrived_at = home.probe().system_time();
         for id in self.switch.running() {
             let mempool = self.replicas[id as usize - 1].ledger().mempool();
             is_accepted |= if is_retry {
@@ -109,5 +142,37 @@ impl Client {
             };
         }
         is_accepted
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tachometer::Registry;
+
+    use super::*;
+    use crate::hotstuff::config::Members;
+    use crate::hotstuff::probe::Probe;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_running_replica_reports_a_timeout_as_failed_and_an_abort_as_cancelled() {
+        let registry = Registry::new();
+        let engine = test_support::manual_engine(&registry);
+        let register = |id| Probe::register(&registry, id).expect("the metrics register");
+        let probes = Vec::from_iter((1..=REPLICAS).map(register));
+        probes[0].set_running(false).expect("a replica can stop");
+        // No replica is connected, so none accepts the transaction.
+        let (switch, confirmations) = (Switch::new(Members::new(), &probes), Arc::default());
+        let replica =
+            |(id, probe)| ReplicaState::new(id, switch.clone(), Arc::clone(&confirmations), probe);
+        let replicas = (1..).zip(probes).map(replica).collect();
+        let mut client = Client::new(replicas, switch, confirmations);
+
+        assert!(client.put(0, [1; 16]).await.is_err());
+        assert!(tokio::time::timeout(RETRY_DELAY, client.put(0, [2; 16])).await.is_err());
+        let snapshot = engine.refresh();
+        for (result, expected) in [("ok", 0), ("error", 1), ("cancelled", 1)] {
+            let labels = [("replica", "2"), ("result", result)];
+            assert_eq!(snapshot.counter_with("raft_requests_total", &labels), Ok(expected));
+        }
     }
 }

@@ -6,7 +6,7 @@ use std::sync::atomic::AtomicBool;
 
 use parking_lot::Mutex;
 use tachometer::catalogue::hotstuff2::{HotStuffMetrics, PeerMetrics};
-use tachometer::facade::consensus::Validator;
+use tachometer::facade::consensus::{Requests, Validator};
 use tachometer::{Counter, EnumFamily, Registry, Stages, Unit, catalogue, labels};
 
 use super::config::{REPLICAS, ReplicaId, STORAGE_BYTES, VOTING_POWERS};
@@ -32,6 +32,8 @@ pub struct Handles {
     /// `None` while the replica is stopped. hotstuff_rs has several threads, which share it.
     pub validator: Mutex<Option<Validator>>,
     pub metrics: HotStuffMetrics,
+    /// The validator's handle for clients, which thus need not wait for the validator's lock.
+    pub(super) requests: Mutex<Option<Requests>>,
     /// Records the commit duration of each block, and lists the slowest blocks by height.
     pub block_stages: Stages<BlockStage>,
 
@@ -57,9 +59,17 @@ impl Handles {
             let id = position as ReplicaId + 1;
             (id != replica).then(|| metrics.peer(&id.to_string()))
         });
-        let (is_paused, validator) = Default::default();
-        let handles =
-            Self { is_paused, metrics, block_stages, validator, peers, registry, id: replica };
+        let (is_paused, validator, requests) = Default::default();
+        let handles = Self {
+            is_paused,
+            metrics,
+            block_stages,
+            validator,
+            requests,
+            peers,
+            registry,
+            id: replica,
+        };
         handles.set_running(true)?;
         Ok(handles)
     }
@@ -68,9 +78,11 @@ impl Handles {
         let mut validator = self.validator.lock();
         if !is_running {
             *validator = None;
+            *self.requests.lock() = None;
         } else if validator.is_none() {
             let started = validator.insert(Validator::register(&self.registry, self.id)?);
             started.set_validators((1..=REPLICAS).zip(VOTING_POWERS));
+            *self.requests.lock() = Some(started.requests());
         }
         Ok(())
     }

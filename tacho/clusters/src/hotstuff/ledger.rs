@@ -133,8 +133,8 @@ impl Ledger {
         }
     }
 
-    /// Processes the commit of `block`: records its metrics, removes its transactions from the
-    /// mempool, and reports them to the waiting clients.
+    /// Processes the commit of `block`: reports its transactions to the waiting clients, removes
+    /// them from the mempool, and records its metrics.
     pub fn on_committed(&self, block: CryptoHash, timestamp: SystemTime) {
         let mut blocks = self.blocks.lock();
         let cached_block = blocks.by_hash.remove(&block.bytes());
@@ -159,8 +159,7 @@ impl Ledger {
         }) {
             self.probe.report(|it| it.safety_violated(SafetyViolation::ConflictingCommit));
         }
-        let is_empty = transactions.is_empty();
-        let arrivals = if is_empty { Vec::new() } else { self.mempool.remove(&transactions) };
+        let arrivals = self.confirm(&transactions);
         self.probe.block_committed(&Commit {
             height,
             transactions: transactions.len(),
@@ -169,9 +168,19 @@ impl Ledger {
             proposed_at,
             arrivals: &arrivals,
         });
-        if !is_empty {
-            self.confirmations.report_commit(self.replica, &transactions);
+    }
+
+    /// Reports the `committed` transactions to their clients, and removes them from the mempool.
+    /// Returns the arrival times of those whose wait this ends. No client waits for a replica that
+    /// commits later, such as one that catches up, so its latency must not count.
+    fn confirm(&self, committed: &[Transaction]) -> Vec<SystemTime> {
+        if committed.is_empty() {
+            return Vec::new();
         }
+        let confirmed = self.confirmations.report_commit(self.replica, committed);
+        let arrivals = self.mempool.remove(&confirmed);
+        self.mempool.remove(committed);
+        arrivals
     }
 
     /// Discards the volatile state, as a replica does when it stops.
@@ -218,6 +227,27 @@ mod tests {
         // The events of the last commits before a restart may be lost.
         ledger.clear();
         assert_eq!(violations_after(&block(3, 7, Some(&first))), 2);
+    }
+
+    #[test]
+    fn only_the_commit_that_ends_the_wait_of_a_client_is_timed() {
+        let registry = Registry::new();
+        let engine = test_support::manual_engine(&registry);
+        let confirmations = Arc::<Confirmations>::default();
+        let _confirmation = confirmations.add_waiter(7, 1);
+        let block = block(0, 7, None);
+        for (replica, timed) in [(1, 0), (2, 1), (3, 1)] {
+            let probe = Probe::register(&registry, replica).expect("the metrics register");
+            let store = Store::new(probe.clone());
+            let ledger = Ledger::new(replica, confirmations.clone(), store, probe);
+            let transaction = Transaction { account: 7, nonce: 1, value: [0; 16] };
+            assert!(ledger.mempool().offer(transaction, Some(SystemTime::now())));
+            ledger.on_inserted(&block, SystemTime::now());
+            ledger.on_committed(block.hash, SystemTime::now());
+            assert!(ledger.mempool().is_empty());
+            let name = "hotstuff_transaction_confirmation_duration_seconds";
+            assert_eq!(engine.refresh().histogram(name).expect("a series").count(), timed);
+        }
     }
 
     #[test]

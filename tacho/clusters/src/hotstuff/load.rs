@@ -19,10 +19,10 @@ async fn put_until_stopped(mut client: Client, mut worker: Worker) {
     let account = worker.number();
     let mut completed = 0;
     while !worker.is_stopped() {
-        worker.wait_until_due().await;
+        let overdue = worker.wait_until_due().await;
         // Make each value unique by combining the account with the number of earlier transactions.
         let value = (u128::from(account) << 64 | u128::from(completed)).to_le_bytes();
-        let result = client.put(account, value).await;
+        let result = client.put_overdue(account, value, overdue).await;
         worker.count_outcome(result.map(|receipt| receipt.retries));
         completed += 1;
         if completed % QUERY_EVERY == 1 {

@@ -115,8 +115,13 @@ impl Confirmations {
     }
 
     /// Records that `replica` has committed `transactions`, and notifies the clients whose
-    /// transactions are now confirmed.
-    pub fn report_commit(&self, replica: ReplicaId, transactions: &[Transaction]) {
+    /// transactions are now confirmed. Returns those transactions.
+    pub fn report_commit(
+        &self,
+        replica: ReplicaId,
+        transactions: &[Transaction],
+    ) -> Vec<Transaction> {
+        let mut confirmed = Vec::new();
         let mut waiters = self.0.lock();
         for transaction in transactions {
             let Some(client) = waiters.get_mut(&transaction.account) else { continue };
@@ -129,8 +134,10 @@ impl Confirmations {
             {
                 // The client may have timed out.
                 let _ = client.confirmation.send(());
+                confirmed.push(*transaction);
             }
         }
+        confirmed
     }
 }
 

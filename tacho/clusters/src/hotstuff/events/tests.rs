@@ -8,13 +8,15 @@ use hotstuff_rs::types::data_types::BlockHeight;
 use tachometer::{Engine, Registry};
 
 use super::*;
+use crate::hotstuff::mempool::Confirmations;
 use crate::hotstuff::transaction::{Transaction, block_data};
 
-/// Replica 1. Its events are a minute old when they are handled, which must not affect a duration.
-/// The methods take times in milliseconds since the start of the script.
+/// Replica 1. Its events are a minute old when they are handled, which must affect only the wait
+/// of its clients. The methods take times in milliseconds since the start of the script.
 struct Script {
     engine: Engine,
     observer: Arc<Observer>,
+    confirmations: Arc<Confirmations>,
     start: SystemTime,
 }
 
@@ -33,9 +35,11 @@ impl Script {
         let registry = Registry::new();
         let engine = test_support::manual_engine(&registry);
         let probe = Probe::register(&registry, 1).expect("the metrics register");
-        let ledger = Ledger::new(1, Arc::default(), Store::new(probe.clone()), probe.clone());
+        let confirmations = Arc::<Confirmations>::default();
+        let ledger =
+            Ledger::new(1, confirmations.clone(), Store::new(probe.clone()), probe.clone());
         let start = SystemTime::now() - Duration::from_secs(60);
-        Self { engine, observer: Observer::new(1, Arc::new(ledger), probe), start }
+        Self { engine, observer: Observer::new(1, Arc::new(ledger), probe), confirmations, start }
     }
 
     fn at(&self, ms: u64) -> SystemTime {
@@ -61,6 +65,9 @@ fn the_durations_and_stages_of_a_commit_are_exact() {
     for (account, arrived_at) in [(1, Some(10)), (2, Some(40)), (3, None), (5, Some(0))] {
         assert!(ledger.mempool().offer(transaction(account), arrived_at.map(|ms| script.at(ms))));
     }
+    // Another replica has committed them, so this one ends the wait of their clients.
+    let _waiters = [1, 2, 3, 4].map(|account| script.confirmations.add_waiter(account, 1));
+    script.confirmations.report_commit(2, &[1, 2, 3, 4].map(transaction));
     ledger.on_proposed(block.hash, script.at(95));
     ledger.on_inserted(&block, script.at(100));
     ledger.on_certified(block.hash, script.at(120));
@@ -75,5 +82,8 @@ fn the_durations_and_stages_of_a_commit_are_exact() {
     assert_eq!(stages, [("certify", 20.0), ("lock", 1_030.0), ("commit", 50.0)]);
     assert_eq!(script.recorded("block_commit", &[]), (1, 1_100.0));
     assert_eq!(script.recorded("block_finalization", &[]), (1, 1_105.0));
-    assert_eq!(script.recorded("transaction_confirmation", &[]), (2, 1_190.0 + 1_160.0));
+    let (count, waited_ms) = script.recorded("transaction_confirmation", &[]);
+    let now_ms = script.start.elapsed().expect("the clock advances").as_secs_f64() * 1e3;
+    let expected_ms = 2.0 * 60_000.0 - 10.0 - 40.0..=2.0 * now_ms - 10.0 - 40.0;
+    assert!(count == 2 && expected_ms.contains(&waited_ms), "{count} in {waited_ms} ms");
 }

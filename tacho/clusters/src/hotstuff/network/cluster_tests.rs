@@ -75,8 +75,7 @@ async fn latencies_lie_between_the_network_delay_and_the_time_that_clients_wait(
     assert!(shortest * WRITES as u32 <= sum && sum <= waited.mul_f64(1.01), "{sum:?}, {waited:?}");
     let name = "hotstuff_transaction_confirmation_duration_seconds";
     let confirmation = snapshot.histogram(name).expect("a series");
-    // At least two replicas commit each transaction before its client continues.
-    assert!((2 * WRITES..=REPLICAS * WRITES).contains(&confirmation.count()));
+    assert_eq!(confirmation.count(), WRITES);
     let [min, max] =
         [confirmation.min(), confirmation.max()].map(|ns| ns.map(Duration::from_nanos));
     assert!(min >= Some(shortest) && max <= Some(lifetime), "{min:?} to {max:?} of {lifetime:?}");

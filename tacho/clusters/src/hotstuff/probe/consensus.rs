@@ -19,7 +19,7 @@ pub struct Commit<'a> {
     pub progress: Option<BlockProgress>,
     /// `None` if another replica proposed the block.
     pub proposed_at: Option<SystemTime>,
-    /// When each of the block's timed transactions arrived in this replica's mempool.
+    /// When each of the timed transactions that this commit confirms to its client arrived.
     pub arrivals: &'a [SystemTime],
 }
 
@@ -73,8 +73,12 @@ impl Probe {
         if let Some(duration_ns) = commit.proposed_at.and_then(ns_since) {
             group.record(&performance.block_finalization_duration, duration_ns);
         }
-        for duration_ns in commit.arrivals.iter().copied().filter_map(ns_since) {
-            group.record(&performance.transaction_confirmation_duration, duration_ns);
+        // Clients also wait for hotstuff_rs to deliver the event, which takes long on a busy machine.
+        if !commit.arrivals.is_empty() {
+            let now = SystemTime::now();
+            for waited in commit.arrivals.iter().filter_map(|at| now.duration_since(*at).ok()) {
+                group.record(&performance.transaction_confirmation_duration, to_ns(waited));
+            }
         }
         drop(group);
         if let Some(progress) = commit.progress

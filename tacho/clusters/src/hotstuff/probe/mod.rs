@@ -5,6 +5,7 @@
 //! one reads no clock. The [profiler](crate::profiler) attributes the time in hooks to instrumentation.
 
 mod consensus;
+mod request;
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
