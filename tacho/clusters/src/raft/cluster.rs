@@ -221,12 +221,11 @@ impl Cluster {
 
     /// Like [`shutdown`](Self::shutdown), but also unregisters the group's series.
     pub async fn remove(mut self) -> anyhow::Result<()> {
-        let probes: Vec<_> = self.slots.get_mut().values().map(|slot| slot.probe.clone()).collect();
-        let stop_result = self.shutdown().await;
-        for probe in probes {
-            probe.unregister();
+        // The nodes stop one after another, and a snapshot in between would show some as down.
+        for slot in self.slots.get_mut().values() {
+            slot.probe.unregister();
         }
-        stop_result
+        self.shutdown().await
     }
 
     /// Stops all nodes and deletes their data, even if a node fails to stop.
