@@ -32,6 +32,17 @@ const FAILED: &str = "sum(raft_failed)";
 /// The series from which the dashboard reads the endings. Its `ending.js` has the same name.
 const ENDED: &str = "tacho:process_ended:timestamp_seconds";
 
+/// Returns the query of how many of the replicas that are left at `last_ms` are running. It does not
+/// fall when a Raft group is removed, which is no step of a shutdown.
+fn running_of_those_left(last_ms: i64) -> String {
+    let last = from_ms(last_ms).as_secs_f64();
+    format!(
+        "sum((raft_running{{remainder=\"\"}} and raft_running @ {last}) \
+         or raft_groups{{condition=\"all\"}} @ {last} \
+         - ignoring (condition) raft_groups{{condition=\"stopped\"}})"
+    )
+}
+
 /// How a process ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Manner {
@@ -153,14 +164,16 @@ fn before_shutdown_ms(
     last_ms: i64,
     longest_ms: i64,
 ) -> anyhow::Result<Option<i64>> {
-    let count =
-        |query, time_ms| Ok::<_, anyhow::Error>(value(source, query, time_ms)?.unwrap_or(0.0));
+    let count = |query: &str, time_ms| {
+        Ok::<_, anyhow::Error>(value(source, query, time_ms)?.unwrap_or(0.0))
+    };
     if count(RUNNING, last_ms)? > 0.0 {
         return Ok(None);
     }
     let samples = samples(source, "raft_running", last_ms)?;
     let times = BTreeSet::from_iter(samples.into_iter().map(|(time_ms, _)| time_ms));
-    // The latest snapshot with the most replicas so far, and the snapshot after the current one.
+    let running_of_those_left = running_of_those_left(last_ms);
+    // The latest snapshot with the most of those so far, and the snapshot after the current one.
     let (mut found_ms, mut most) = (None, 0.0);
     let mut later_ms = last_ms;
     for &time_ms in times.range(..last_ms).rev() {
@@ -171,8 +184,8 @@ fn before_shutdown_ms(
         if is_too_early {
             break;
         }
-        let running = count(RUNNING, time_ms)?;
-        if running > most {
+        let running = count(&running_of_those_left, time_ms)?;
+        if count(RUNNING, time_ms)? > 0.0 && (found_ms.is_none() || running > most) {
             (found_ms, most) = (Some(time_ms), running);
         }
         later_ms = time_ms;
@@ -210,6 +223,7 @@ fn from_ms(time_ms: i64) -> Duration {
 
 #[cfg(test)]
 mod tests {
+    use tachometer_query::STALE;
     use test_support::promql::memory::MemorySource;
 
     use super::*;
@@ -255,6 +269,41 @@ mod tests {
             let ending = Ending::read(&history(series), from_ms(END * 1_000)).unwrap();
             let found = (ending.manner.name(), ending.last_at_work.as_secs());
             assert_eq!(found, (manner, at_work), "{series:?}");
+        }
+    }
+
+    #[test]
+    fn the_replacement_of_a_group_is_no_step_of_the_shutdown() {
+        let running = |group| [("__name__", "raft_running"), ("group", group)];
+        let shared = |condition| [("__name__", "raft_groups"), ("condition", condition)];
+        // These are the values of the last six seconds.
+        let cases: [(&[_], _); 3] = [
+            (
+                &[
+                    (running("removed"), [1.0, 1.0, 1.0, 0.0, STALE, STALE]),
+                    (running("created"), [STALE, 1.0, 1.0, 1.0, 1.0, 0.0]),
+                ],
+                99,
+            ),
+            (
+                &[
+                    // The times of the snapshots are those of this metric.
+                    (running("pinned"), [1.0, 1.0, 1.0, 1.0, 0.0, 0.0]),
+                    (shared("all"), [3.0, 4.0, 4.0, 3.0, 3.0, 3.0]),
+                    (shared("stopped"), [0.0, 0.0, 0.0, 0.0, 1.0, 3.0]),
+                ],
+                98,
+            ),
+            (&[(running("unregistered"), [1.0, 1.0, 1.0, 1.0, 0.0, STALE])], 98),
+        ];
+        for (series, at_work) in cases {
+            let mut source = MemorySource::default();
+            for (labels, values) in series {
+                let times_ms = (END - 5..=END).map(|second| second * 1_000);
+                source = source.with(labels, &Vec::from_iter(times_ms.zip(*values)));
+            }
+            let ending = Ending::read(&source, from_ms(END * 1_000)).unwrap();
+            assert_eq!(ending.last_at_work.as_secs(), at_work, "{series:?}");
         }
     }
 }
