@@ -8,6 +8,7 @@ mod command;
 mod common;
 mod compare;
 mod configuration;
+mod demonstrations;
 mod diagnose;
 mod diff;
 mod expressions;

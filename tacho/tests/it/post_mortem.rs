@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use serde_json::{Value, json};
+use serde_json::json;
 use tachometer::catalogue::raft::{RaftConditionMetrics, RaftMetrics};
 use tachometer::config::Config;
 use tachometer::{ManualClock, Monitor, Registry};
@@ -11,7 +11,7 @@ use test_support::run_isolated;
 
 use crate::common::command::{output, tacho};
 use crate::common::process::Process;
-use crate::common::scrape::get;
+use crate::common::scrape::get_json;
 use crate::diagnose::{diagnose, faults};
 
 /// Runs the leaders of two partitions, of which one has a slow disk. Then `ending` follows.
@@ -55,10 +55,6 @@ pub fn write_history(directory: &Path, ending: &str) {
     nodes.iter().for_each(|(raft, _)| raft.running.set(0.0));
     next_second();
     assert!(monitor.stop());
-}
-
-fn get_json(process_address: std::net::SocketAddr, path: &str) -> Value {
-    serde_json::from_str(&get(process_address, path).expect("a response").1).expect("JSON")
 }
 
 #[test]

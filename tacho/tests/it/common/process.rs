@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::{Arc, Mutex};
 
+use rustix::process::{Pid, WaitOptions, waitpid};
 use test_support::loopback::{wait, wait_for};
 
 /// A child process, which receives SIGKILL on drop.
@@ -67,6 +68,14 @@ impl Process {
     /// Sends a signal, such as `libc::SIGSTOP`.
     pub fn signal(&self, signal: libc::c_int) {
         test_support::process::signal(&self.child, signal);
+    }
+
+    /// Sends `libc::SIGSTOP`, and waits until all threads of the process have stopped.
+    pub fn freeze(&self) {
+        self.signal(libc::SIGSTOP);
+        let child = Some(Pid::from_child(&self.child));
+        let status = waitpid(child, WaitOptions::UNTRACED).expect("the child can be awaited");
+        assert!(status.is_some_and(|(_, status)| status.stopped()), "{:#?}", self.log());
     }
 
     /// Sends a signal, and waits until the process has exited.

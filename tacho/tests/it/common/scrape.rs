@@ -10,6 +10,11 @@ pub fn get(address: SocketAddr, path: &str) -> io::Result<(u16, String)> {
     test_support::servers::http_request(address, "GET", path, "", b"")
 }
 
+/// Sends a GET request and returns the JSON in the response.
+pub fn get_json(address: SocketAddr, path: &str) -> serde_json::Value {
+    serde_json::from_str(&get(address, path).expect("a response").1).expect("JSON")
+}
+
 /// The samples of one scrape response.
 #[derive(Debug)]
 pub struct ScrapeResponse(Vec<Sample>);
