@@ -102,11 +102,13 @@ impl Run {
 
     /// Returns what a panic would leave now with `panic = "abort"`, and lets the process go on.
     fn remains_of_a_panic(&self) -> Remains {
-        let earlier = self.count_lines(THREAD_ENDED);
-        self.process.signal(PANIC_IN_THREAD);
-        self.wait_for_lines(earlier + 1, THREAD_ENDED);
-        // The panic hook waits only briefly for the disk, and a busy machine may need longer.
+        // The panic hook waits only briefly for the disk, and a busy machine may need longer. Each
+        // attempt has its own panic, because the process has outlived the previous one.
         wait_for("the panic in the history", || {
+            let earlier = self.count_lines(THREAD_ENDED);
+            self.process.signal(PANIC_IN_THREAD);
+            self.wait_for_lines(earlier + 1, THREAD_ENDED);
+            self.wait_for_seconds(1);
             let remains = self.remains_of_a_kill();
             (remains.diagnose()["endings"][0]["how"] == "panicked").then_some(remains)
         })
