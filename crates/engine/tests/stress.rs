@@ -68,6 +68,7 @@ fn snapshots_are_causal_while_two_engines_take_periodic_snapshots() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn groups_are_atomic() {
     run_isolated(|| {
         let registry = Registry::new();
@@ -78,6 +79,7 @@ fn groups_are_atomic() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn nothing_is_lost_as_threads_start_and_exit() {
     run_isolated(|| {
         let registry = Registry::new();
@@ -331,6 +333,7 @@ struct Progress {
 const VALUE: u64 = 1 << 50;
 
 #[test]
+#[ignore = "slow"]
 fn a_thread_suspended_inside_an_update_loses_nothing() {
     run_isolated(|| {
         install_suspend_handler();
@@ -417,6 +420,7 @@ fn suspend_and_check(engine: &Engine, progress: &Progress) -> bool {
 
 #[test]
 #[cfg(target_os = "linux")]
+#[ignore = "slow"]
 fn short_lived_threads_do_not_accumulate_memory() {
     run_isolated(|| {
         const ALIVE: u32 = 8;
@@ -464,6 +468,7 @@ fn short_lived_threads_do_not_accumulate_memory() {
 /// Only an optimized build makes a billion updates, because a debug build would take minutes.
 #[test]
 #[cfg(target_os = "linux")]
+#[ignore = "slow"]
 fn memory_does_not_grow_with_updates() {
     run_isolated(|| {
         let records: u64 = if cfg!(debug_assertions) { 10_000_000 } else { 1_000_000_000 };

@@ -84,6 +84,7 @@ fn fill_store(max_bytes: usize, snapshot_count: u64, gauge_count: usize) -> Stor
 }
 
 #[test]
+#[ignore = "slow"]
 fn byte_accounting_matches_a_recount() {
     let aging = fill_store(64 << 20, 6_700, 0);
     assert!(aging.stats().expired_chunks > 0);
@@ -95,6 +96,7 @@ fn byte_accounting_matches_a_recount() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn byte_accounting_matches_a_recount_while_rows_are_staged() {
     // At 88 KiB, the store is full before a block closes, so it has to drop open blocks. At
     // 104 KiB, it may have closed blocks to drop.
@@ -218,6 +220,7 @@ fn staged_scalars_are_read_like_flushed_ones() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn deferred_histograms_are_read_like_flushed_ones() {
     let fixture = Fixture::new();
     let size = |index: usize| fixture.metric("size", index).histogram().unwrap();

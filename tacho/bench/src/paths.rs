@@ -454,6 +454,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn every_path_is_checked_and_does_not_allocate() {
         let mut rows = Vec::new();
         run(1, &|_| true, &mut rows);

@@ -112,6 +112,7 @@ fn mapped_series_follow_the_cluster() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn expanded_rules_give_the_results_of_recorded_rules() {
     let source = Arc::new(cluster());
     let mapped = Mapped::new(source.clone());

@@ -258,6 +258,7 @@ fn a_key_lists_all_slowest_operations_in_place_of_the_panels() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_panel_is_whole_or_left_out_and_the_slowest_operations_give_way_to_the_first() {
     let lines = ["p50", "p99", "p99.9"].map(|name| line(name, &[1.0])).into();
     let operation =

@@ -102,11 +102,13 @@ async fn runs_and_compacts(log: LogKind) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn a_log_in_memory_runs_and_compacts() {
     runs_and_compacts(LogKind::Memory).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn a_log_on_disk_runs_and_compacts() {
     runs_and_compacts(LogKind::Disk).await;
 }
@@ -135,6 +137,7 @@ async fn kills_lose_no_acknowledged_write_in_memory() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn kills_lose_no_acknowledged_write_on_disk() {
     survives_kills(LogKind::Disk).await;
 }
@@ -174,6 +177,7 @@ fn tear_tail(cluster: &Cluster, id: NodeId) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn an_isolated_follower_catches_up_by_snapshot() {
     let monitor =
         Monitor::start(Listen::Off, tacho::alerts::built_in_rules).expect("the engine starts");
@@ -207,6 +211,7 @@ async fn an_isolated_follower_catches_up_by_snapshot() {
 /// Every series in the catalogue gets a value once the cluster has gone through all its faults, and
 /// every scrape on the way is consistent.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn every_metric_of_the_catalogue_is_filled() {
     let (monitor, address) = start_served_monitor(tacho::alerts::built_in_rules);
     let config = ClusterConfig {

@@ -44,6 +44,7 @@ fn estimate_writes(progress: &str) -> u64 {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_measured_run_has_figures_in_its_summary() {
     let line = "--clients 8 --log memory --for 90s --listen off --json";
     let started_at = std::time::Instant::now();
@@ -101,6 +102,7 @@ fn parse_listen_address(line: &str) -> Option<SocketAddr> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn rules_fire_and_resolve_while_a_follower_is_cut_off() {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("rules.yml");

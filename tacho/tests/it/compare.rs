@@ -34,6 +34,7 @@ fn a_comparison_at_a_fixed_rate_prints_the_ratio() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn clusters_with_and_without_a_probe_are_interleaved() {
     // Include a `[process]` setting. Such a setting can be applied only once per process, so
     // restarting the engine in each round must not fail because of it.

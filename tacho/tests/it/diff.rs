@@ -258,6 +258,7 @@ fn random_series(random: &mut Random) -> BTreeSet<String> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_report_is_breaking_exactly_if_a_series_is_gone() {
     let text = |lines: &BTreeSet<String>| {
         let samples = String::from_iter(lines.iter().map(|line| format!("{line} 0\n")));

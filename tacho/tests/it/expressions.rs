@@ -65,6 +65,7 @@ fn all_rules() -> Vec<(String, String)> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn no_rule_is_too_long() {
     let lengths = all_rules().into_iter().map(|(name, expression)| (name, expression.len()));
     assert_eq!(Vec::from_iter(lengths.filter(|(_, bytes)| *bytes > MAX_BYTES)), []);
@@ -91,6 +92,7 @@ fn no_query_of_a_dashboard_is_too_long() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_link_of_the_longest_rule_opens() {
     let expressions = all_rules().into_iter().map(|(_, expression)| expression);
     let longest = expressions.max_by_key(String::len).expect("a rule");

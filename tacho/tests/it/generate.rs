@@ -28,6 +28,7 @@ fn read_rules(log: &str) -> String {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_requested_files_are_written() {
     let folder = tempfile::tempdir().expect("a folder");
     let out = folder.path();

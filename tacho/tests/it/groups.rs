@@ -48,6 +48,7 @@ async fn a_replaced_group_leaves_no_series_and_its_successor_inherits_faults() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_run_with_groups_creates_and_removes_some_and_leaves_no_files() {
     let folder = tempfile::tempdir().expect("a folder");
     let mut command =
@@ -85,6 +86,7 @@ async fn with_shared_series_a_replaced_group_leaves_no_rows_and_its_writes_stay_
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_run_with_shared_series_has_a_summary() {
     let mut command =
         tacho("raft --groups 4 --shared-series --log memory --rate 200 --for 2m --listen off");

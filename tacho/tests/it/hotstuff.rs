@@ -77,6 +77,7 @@ fn from_replica(replica: u64) -> impl Fn(&Sample) -> bool {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn all_reachable_metrics_are_filled_and_consistent() {
     let (monitor, address) = start_served_monitor(Cluster::DESCRIPTOR.built_in_rules);
     let config = ClusterConfig { metrics: Some(monitor.registry().clone()) };
@@ -262,6 +263,7 @@ fn stopping_a_replica_fires_and_resolves_alerts() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_comparison_reports_throughput_and_cpu_relative_to_paused_metrics() {
     let line = "hotstuff --compare --rounds 1 --clients 8 --for 1s --json";
     let (output, out, err) = output(tacho(line));

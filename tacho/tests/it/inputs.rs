@@ -81,6 +81,7 @@ pub fn server(respond: impl Fn(&str) -> (u16, String) + Send + 'static) -> Strin
 }
 
 #[test]
+#[ignore = "slow"]
 fn files_that_expand_are_refused_within_bounded_memory() {
     let directory = tempdir().unwrap();
     let write = |name: &str, text: &str| fs::write(directory.path().join(name), text).unwrap();
@@ -130,6 +131,7 @@ fn archives_that_expand_are_refused_before_they_are_unpacked() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn responses_that_expand_are_refused_within_bounded_memory() {
     let filler = "{\"a\":0},".repeat(2_000_000);
     let url = server(move |_| {

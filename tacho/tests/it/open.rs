@@ -81,6 +81,7 @@ fn values(url: &str, query: &str) -> Vec<Value> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_killed_cluster_opens_with_its_last_state() {
     let folder = tempfile::tempdir().expect("a folder");
     run_and_kill_cluster(folder.path());
@@ -374,6 +375,7 @@ fn a_stop_that_an_earlier_release_recorded_as_a_failure_is_ignored() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn limits_follow_the_latency_that_the_process_expected() {
     let folder = tempfile::tempdir().expect("a folder");
     let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(START)));

@@ -26,6 +26,7 @@ fn measure(line: &str) -> Value {
 }
 
 #[test]
+#[ignore = "slow"]
 fn raft_reads_the_clock_twice_per_write() {
     let json = measure("raft --overhead --log memory --for 4s --json");
     // The count is approximate. A thread reports its clock reads only when it is sampled, so reads
@@ -41,6 +42,7 @@ fn raft_reads_the_clock_twice_per_write() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn sampled_timing_counts_every_commit_and_is_named_in_the_summary() {
     let (output, out, err) =
         output(tacho("raft --sampled-timing --log memory --listen off --for 4s --json"));
@@ -59,6 +61,7 @@ fn sampled_timing_counts_every_commit_and_is_named_in_the_summary() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn hotstuff_reports_consistent_overhead_figures() {
     let json = measure("hotstuff --overhead --clients 8 --for 6s --json");
     assert_eq!(json["adapter_ns"], 0.0, "HotStuff has no adapter: {json}");

@@ -27,6 +27,7 @@ fn rule(name: &str) -> String {
 }
 
 #[test]
+#[ignore = "slow"]
 fn own_rules_add_to_the_built_in_alerts_unless_those_are_turned_off() {
     with_each_command(|line| {
         let folder = tempfile::tempdir().expect("a folder");

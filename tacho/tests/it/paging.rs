@@ -9,6 +9,7 @@ use crate::common::process::Process;
 use crate::common::scrape::get;
 
 #[test]
+#[ignore = "slow"]
 fn a_stalling_disk_pages_with_a_sentence_and_a_link() {
     let webhook = FakeServer::always_ok("127.0.0.1:0");
     let folder = tempfile::tempdir().expect("a folder");

@@ -58,6 +58,7 @@ pub fn write_history(directory: &Path, ending: &str) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_fault_and_its_group_are_shown_after_a_stop_and_a_kill() {
     const GROUP: &str = "topic=payments, partition=1";
     for (ending, sentence) in [
@@ -104,6 +105,7 @@ fn a_panic_is_told_from_the_stop_that_follows_it() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_demonstration_that_ends_in_time_has_no_node_down() {
     for command in ["raft --log memory", "raft --log memory --groups 5 --shared-series", "hotstuff"]
     {

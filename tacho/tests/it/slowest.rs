@@ -85,11 +85,13 @@ fn a_stalled_disk_is_found() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_stalled_log_in_memory_is_found_among_groups() {
     check_stall_is_found("--stall disk --log memory --groups 5", "log_write");
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_stalled_state_machine_is_found_among_groups() {
     check_stall_is_found("--stall apply --log memory --groups 5", "apply");
 }

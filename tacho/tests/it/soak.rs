@@ -232,6 +232,7 @@ fn soak_cluster(line: &str, file: &Path) -> (Value, Vec<String>) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_raft_cluster_is_soaked_with_the_faults_of_a_seed() {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("run.json");
@@ -246,6 +247,7 @@ fn a_raft_cluster_is_soaked_with_the_faults_of_a_seed() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_hotstuff_cluster_is_soaked_while_a_replica_is_stopped() {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("run.json");

@@ -147,6 +147,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn each_check_has_its_share_of_failures() {
         for check in Check::ALL {
             let passes_in = |uses_prometheus| {

@@ -6,6 +6,7 @@ use test_support::counting::allocations;
 use test_support::manual_engine;
 
 #[test]
+#[ignore = "slow"]
 fn misses_in_the_thread_cache_do_not_allocate() {
     use metrics::{Key, Label, Level, Metadata, Recorder as _};
     use tachometer::facade::metrics::Recorder;

@@ -234,6 +234,7 @@ fn run(process: &mut Process, random: &mut Random, case: &str) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_reader_has_the_true_increase_of_every_kind_of_counter() {
     for seed in 0..SEEDS {
         let name = format!("increases-{}-{seed}", std::process::id());

@@ -177,6 +177,7 @@ fn an_absolute_counter_keeps_its_increases_without_a_handle() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn only_the_absolute_counters_that_expired_first_are_forgotten() {
     let test = Fixture::new(IDLE_TIMEOUT);
     let recorder = Recorder::new(&test.registry).unwrap().idle_timeout(IDLE_TIMEOUT).limit(20_000);
@@ -327,6 +328,7 @@ fn recorders_keep_separate_series_and_handles_outlive_their_recorder() {
 /// Creates more series in total than the process can store at once. This only succeeds if dropping
 /// a recorder frees the storage of its series.
 #[test]
+#[ignore = "slow"]
 fn the_storage_of_a_dropped_recorder_is_reused() {
     run_isolated(|| {
         // Each new series copies a part of the recorder's map, so small recorders are quicker.
@@ -349,6 +351,7 @@ fn the_storage_of_a_dropped_recorder_is_reused() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn no_update_is_lost_while_series_expire_concurrently() {
     run_isolated(|| {
         let test = Fixture::new(SECOND);

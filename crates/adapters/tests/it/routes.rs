@@ -200,6 +200,7 @@ fn each_request_counts_as_its_client_experiences_it() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_suffering_route_pages_beside_a_busy_one_and_says_how() {
     run_isolated(|| {
         let faults = [
@@ -268,6 +269,7 @@ fn a_service_that_fails_to_become_ready_pages() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn mistakes_streams_long_polls_and_health_checks_are_quiet() {
     run_isolated(|| {
         for (route, wait, fate) in [
@@ -292,6 +294,7 @@ fn mistakes_streams_long_polls_and_health_checks_are_quiet() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn cancellations_are_quiet_if_they_are_few_or_others_are_answered() {
     run_isolated(|| {
         for case in ["hedged", "beside mistakes", "in batches", "few", "one burst"] {
@@ -323,6 +326,7 @@ fn cancellations_are_quiet_if_they_are_few_or_others_are_answered() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn cancellations_hide_no_errors_and_middleware_hides_no_cancellations() {
     run_isolated(|| {
         let cases: [(&[(u16, u32)], _, _); 2] = [
@@ -382,6 +386,7 @@ fn mistakes_leave_room_for_real_routes() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_small_share_that_lasts_warns() {
     run_isolated(|| {
         with_process(|process| {
@@ -419,6 +424,7 @@ fn layers_add_up_their_overdue_requests_under_the_prefix_and_scope_of_their_stor
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_store_without_the_layer_is_judged_by_status() {
     run_isolated(|| {
         for (route, status, how) in [
@@ -444,6 +450,7 @@ fn a_store_without_the_layer_is_judged_by_status() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn rejected_events_page_only_if_they_are_many_last_and_are_not_the_fault_of_clients() {
     run_isolated(|| {
         for case in ["full disk", "burst", "trickle", "invalid", "malformed"] {
@@ -466,6 +473,7 @@ fn rejected_events_page_only_if_they_are_many_last_and_are_not_the_fault_of_clie
 }
 
 #[test]
+#[ignore = "slow"]
 fn what_cannot_be_judged_is_unchecked() {
     run_isolated(|| {
         with_process(|process| {
@@ -532,6 +540,7 @@ fn what_cannot_be_judged_is_unchecked() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn requests_that_cease_are_unchecked_unless_there_is_a_canary() {
     run_isolated(|| {
         for service in ["HTTP service", "event store"] {

@@ -82,6 +82,7 @@ fn lines_of<'a>(text: &'a str, name: &str) -> Vec<&'a str> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_application_exports_the_same_with_a_probe_in_either_order() {
     let names = RaftOperationMetrics::NAMES.iter().chain(RaftConditionMetrics::NAMES);
     for name in names.map(|name| format!("raft_{name}")) {

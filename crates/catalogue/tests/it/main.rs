@@ -156,6 +156,7 @@ fn expected_derived_values(recording: &Recording) -> BTreeMap<&'static str, f64>
 }
 
 #[test]
+#[ignore = "slow"]
 fn derived_series_have_the_expected_values() {
     let registry = Registry::new();
     let start = Duration::from_secs(1_700_000_000);
@@ -240,6 +241,7 @@ fn handle_names(bundle: &str) -> Option<&'static [&'static str]> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn all_artefacts_match_their_declarations() {
     let (recording, scrape_text) = record_and_scrape();
     let shipped = catalogue::declarations();

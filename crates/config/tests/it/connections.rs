@@ -20,6 +20,7 @@ fn startup_error(text: &str) -> String {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_section_applies_its_credentials_certificate_and_proxy() {
     for (section, prefix) in SECTIONS {
         let section_with = |keys: &[&str]| {

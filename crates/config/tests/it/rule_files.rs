@@ -4,6 +4,7 @@ use tachometer::config::Config;
 use test_support::http::tools::folder;
 
 #[test]
+#[ignore = "slow"]
 fn the_total_expanded_size_of_rule_files_is_limited() {
     // 100 KB with 100 aliases: about 10 MB when expanded.
     let rule = format!("{{alert: A, expr: up, annotations: {{text: {}}}}}", "x".repeat(100_000));

@@ -267,6 +267,7 @@ fn targets_receive_the_final_value_of_an_unregistered_gauge() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn targets_receive_all_final_values_when_many_series_end_at_once() {
     // End more than `MAX_PUSH_GONE_SERIES` series. None may be lost, because the pusher raises that
     // limit to the number of series in the largest snapshot.

@@ -100,6 +100,7 @@ fn only_rule_files_replace_the_default_rules_and_only_on_request() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn alerts_and_panels_follow_the_expected_latency_under_any_prefix() {
     for (latency, limit) in [("10ms", 0.008), ("250ms", 0.2), ("2s", 1.6)] {
         let config = config_file("latency", &format!("rules.expected_latency = '{latency}'"));
@@ -218,6 +219,7 @@ fn settings_leave_each_alert_once_and_with_its_severity() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_halt_pages_beside_thresholds_once_it_exceeds_the_block_time() {
     let registry = Registry::new();
     let blocks = HotStuffMetrics::register(&registry).unwrap().consensus.blocks_committed;

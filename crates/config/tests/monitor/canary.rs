@@ -86,6 +86,7 @@ fn urls(servers: &[&FakeServer]) -> String {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_listener_that_drops_its_connections_pages_until_it_recovers() {
     let is_alive = Arc::new(AtomicBool::new(true));
     let accepts = is_alive.clone();

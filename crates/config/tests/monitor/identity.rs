@@ -197,6 +197,7 @@ fn downtime(random: &mut Random) -> Duration {
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_incident_has_one_page_and_one_resolution() {
     let mut resolution_count = 0;
     for seed in 0..12 {

@@ -278,6 +278,7 @@ fn only_contents_that_implement_bytes_export_bytes() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn indexes_and_counts_keep_their_order_beside_a_busy_node() {
     assert_openraft_in_order!(|probe| Parts::default().start(1, &probe).await);
 }

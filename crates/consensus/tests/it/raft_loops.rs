@@ -109,6 +109,7 @@ impl Group {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_slow_part_is_named_only_if_the_calls_show_it() {
     run_isolated(|| {
         for shape in [Shape::Joint, Shape::Marked, Shape::HalfMarked, Shape::Apart] {

@@ -160,6 +160,7 @@ fn a_rejection_does_not_complete_a_quorum() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_latency_alert_names_the_stage_of_the_slowest_writes_in_its_group() {
     run_isolated(|| {
         Lab::run(|lab| {

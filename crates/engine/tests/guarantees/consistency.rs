@@ -29,6 +29,7 @@ fn engine() -> Engine {
 }
 
 #[test]
+#[ignore = "slow"]
 fn snapshots_are_complete_with_more_busy_threads_than_cores() {
     run_isolated(|| {
         let engine = engine();

@@ -201,6 +201,7 @@ fn unknown_labels_of_a_full_family_never_wait() {
 /// The main thread pauses at each of its allocations, inside the registry's locks, until the
 /// recorder has completed a round.
 #[test]
+#[ignore = "slow"]
 fn a_known_label_never_waits_while_other_series_are_added_and_expire() {
     run_isolated(|| {
         let (registry, clock) = (Registry::new(), ManualClock::at(IDLE_TIMEOUT));

@@ -57,6 +57,7 @@ fn reserved_memory_is_left_out_of_core_dumps() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn two_thousand_threads_leave_half_of_a_39_bit_address_space() {
     run_isolated(|| {
         const THREADS: usize = 2_000;

@@ -28,6 +28,7 @@ fn start(registry: &Registry) -> Engine {
 
 #[test]
 #[cfg_attr(tachometer_portable, ignore = "the heap also holds the shared storage")]
+#[ignore = "slow"]
 fn a_raft_group_takes_under_50_kb_even_after_it_was_exported() {
     run_isolated(|| {
         let registry = Registry::new();

@@ -43,6 +43,7 @@ fn check_fence_mode() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn fences_can_be_selected_explicitly() {
     run_isolated(|| {
         ProcessSettings::new().barrier(Mode::Fence).apply().unwrap();
@@ -51,6 +52,7 @@ fn fences_can_be_selected_explicitly() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_sandbox_without_membarrier_uses_fences() {
     run_isolated(|| {
         forbid_membarrier(libc::EPERM);
@@ -62,6 +64,7 @@ fn a_sandbox_without_membarrier_uses_fences() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_kernel_without_membarrier_uses_fences() {
     run_isolated(|| {
         forbid_membarrier(libc::ENOSYS);

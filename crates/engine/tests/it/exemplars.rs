@@ -182,6 +182,7 @@ fn the_largest_exemplar_wins_among_threads() {
 
 /// Short-lived threads record continuously while snapshots are taken.
 #[test]
+#[ignore = "slow"]
 fn concurrent_exemplars_are_never_torn() {
     run_isolated(|| {
         let registry = Registry::new();

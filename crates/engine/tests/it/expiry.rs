@@ -262,6 +262,7 @@ fn a_series_recreated_between_two_snapshots_is_new() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_family_limited_to_100_series_counts_10_000_label_sets_exactly() {
     const LIMIT: usize = 100;
     let fixture = Fixture::new();

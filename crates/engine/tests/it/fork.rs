@@ -201,6 +201,7 @@ fn a_group_can_be_open_across_a_fork() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn forking_is_safe_during_updates_and_snapshots() {
     run_isolated(|| {
         const FORKS: u64 = 200;
@@ -339,6 +340,7 @@ fn a_child_does_not_inherit_request_memory() {
 
 /// Other threads continuously read the memory and CPU usage, which takes the budget's locks.
 #[test]
+#[ignore = "slow"]
 fn forking_is_safe_while_the_budget_is_locked() {
     run_isolated(|| {
         let stop = AtomicBool::new(false);

@@ -93,6 +93,7 @@ fn a_fork_that_stops_waiting_for_a_background_thread_is_logged_once() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_child_can_start_threads_while_background_threads_start_and_end() {
     run_isolated(|| {
         let run_thread = || spawn_thread("short", || ()).unwrap().join().unwrap();

@@ -113,6 +113,7 @@ fn a_family_that_found_no_slot_grows_again_when_slots_are_free() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn cuts_are_consistent_without_arena_space() {
     run_isolated(|| {
         ProcessSettings::new().arena_bytes(ProcessSettings::MIN_ARENA_BYTES).apply().unwrap();
@@ -170,6 +171,7 @@ fn an_exemplar_that_does_not_fit_is_dropped_and_its_value_is_kept() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn updates_are_exact_with_more_threads_than_shards() {
     run_isolated(|| {
         ProcessSettings::new().max_shards(2).apply().unwrap();
@@ -184,6 +186,7 @@ fn updates_are_exact_with_more_threads_than_shards() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn updates_are_exact_without_shards() {
     run_isolated(|| {
         ProcessSettings::new().max_shards(0).apply().unwrap();

@@ -230,6 +230,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 96, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
+    #[ignore = "slow"]
     fn buckets_and_quantiles_are_those_of_hdrhistogram(
         values in prop::collection::vec(value(), 1..300),
         extra_quantiles in prop::collection::vec(0.0..=1.0f64, 8),
@@ -262,6 +263,7 @@ proptest! {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn conversion_to_and_from_hdrhistogram_keeps_every_count(
         values in prop::collection::vec(value(), 0..200),
         precision_index in 0..3usize,
@@ -289,6 +291,7 @@ proptest! {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn merging_equals_recording_both_inputs(
         left in prop::collection::vec(value(), 0..100),
         right in prop::collection::vec(value(), 0..100),

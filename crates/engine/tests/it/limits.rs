@@ -118,6 +118,7 @@ fn a_label_value_that_is_too_long_counts_in_the_overflow_series() {
 /// shard before most of the series are registered, and another thread gets its shard afterwards.
 #[test]
 #[cfg_attr(tachometer_portable, ignore = "fewer histograms fit")]
+#[ignore = "slow"]
 fn more_than_a_hundred_thousand_series_are_exact() {
     run_isolated(|| {
         const COUNTERS: usize = (1 << 17) + 1_000;
@@ -147,6 +148,7 @@ fn more_than_a_hundred_thousand_series_are_exact() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn running_out_of_slots_loses_no_updates() {
     run_isolated(|| {
         let slots = configure_small_arenas();

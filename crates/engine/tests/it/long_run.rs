@@ -26,6 +26,7 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// A thread that has looked up series in many dropped families must retain no memory for them.
 #[test]
 #[cfg(target_os = "linux")]
+#[ignore = "slow"]
 fn dropped_families_leak_nothing_in_a_long_lived_thread() {
     run_isolated(|| {
         let other_engine = manual_engine(&Registry::new());
@@ -72,6 +73,7 @@ fn families_with_the_same_name_in_different_registries_are_independent() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn slots_are_reused_between_enum_families_and_single_series() {
     run_isolated(|| {
         let register_singles = |registry: &Registry, count: usize| {

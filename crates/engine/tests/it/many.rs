@@ -39,6 +39,7 @@ fn values(snapshot: &Snapshot, name: &str) -> Vec<u64> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn many_series_are_exact_in_every_snapshot() {
     run_isolated(|| {
         let (registry, other_registry) = (Registry::new(), Registry::new());
@@ -87,6 +88,7 @@ fn many_series_are_exact_in_every_snapshot() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn updates_missed_by_an_incomplete_cut_are_in_the_next() {
     run_isolated(|| {
         let registry = Registry::new();

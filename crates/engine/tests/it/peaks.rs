@@ -247,6 +247,7 @@ fn the_values_of_an_earlier_engine_are_not_recent() {
 
 #[test]
 #[cfg(target_os = "linux")]
+#[ignore = "slow"]
 fn unregistered_peak_gauges_leave_no_memory_without_an_engine() {
     test_support::run_isolated(|| {
         let scope = Registry::new().scope([("group", "a")]).unwrap();

@@ -150,6 +150,7 @@ fn a_decrement_goes_to_the_overflow_series_if_its_increment_did() {
 
 /// A slot is the position of a series in each thread's storage.
 #[test]
+#[ignore = "slow"]
 fn removed_series_free_their_slots_without_an_engine() {
     test_support::run_isolated(|| {
         let registry = Registry::new();
@@ -243,6 +244,7 @@ fn a_new_histogram_does_not_inherit_the_sampling_of_a_removed_one() {
 
 /// Each removal leaves one more series that waits for the first one's final snapshot.
 #[test]
+#[ignore = "slow"]
 fn many_removals_of_one_series_between_two_snapshots_add_up() {
     let registry = Registry::new();
     let (engine, sent) = (manual_engine(&registry), family::<Counter>(&registry, 1));

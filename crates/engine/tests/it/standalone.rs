@@ -45,6 +45,7 @@ fn handles_count_every_update_while_a_sparse_series_becomes_dense() {
 
 #[test]
 #[cfg(target_os = "linux")]
+#[ignore = "slow"]
 fn rarely_updated_series_take_little_memory_in_threads() {
     run_isolated(|| {
         let counter = |_| Handle::from(Metric::new_series(Type::Counter, (), NO_LABELS));

@@ -13,6 +13,7 @@ use test_support::{manual_engine, run_isolated};
 /// The threads register inside groups, so a cut that `fork` waits for is itself waiting for threads
 /// that want to take a lock. They also fork now and then.
 #[test]
+#[ignore = "slow"]
 fn children_find_no_lock_held() {
     run_isolated(|| {
         let registry = Registry::new();

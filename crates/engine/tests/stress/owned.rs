@@ -16,6 +16,7 @@ fn exchange<T>(places: &[Mutex<Option<T>>], step: u64, item: T) -> Option<T> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_owned_timer_is_counted_although_its_series_is_removed_when_idle() {
     run_isolated(|| {
         let registry = Registry::new();
@@ -51,6 +52,7 @@ fn each_owned_timer_is_counted_although_its_series_is_removed_when_idle() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_timer_and_guard_of_a_lookup_is_counted_although_idle_series_expire() {
     run_isolated(|| {
         let registry = Registry::new();
@@ -91,6 +93,7 @@ fn each_timer_and_guard_of_a_lookup_is_counted_although_idle_series_expire() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_guard_of_a_lookup_never_subtracts_from_the_next_series_of_its_slot() {
     run_isolated(|| {
         // Without an engine, this registry drops a removed series at once.

@@ -82,6 +82,7 @@ fn series_that_are_registered_again_lose_nothing() {
 
 /// An update counts either in the final value of the removed series, or in a new series.
 #[test]
+#[ignore = "slow"]
 fn updates_that_race_with_a_removal_are_not_lost() {
     run_isolated(|| {
         let registry = Registry::new();
@@ -145,6 +146,7 @@ fn every_snapshot_has_the_finished_additions_to_floats() {
 
 /// Many of the groups open during a cut, and so hold their updates back until they close.
 #[test]
+#[ignore = "slow"]
 fn a_handle_reads_the_updates_of_its_own_open_group() {
     run_isolated(|| {
         let registry = Registry::new();

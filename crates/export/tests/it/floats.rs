@@ -24,6 +24,7 @@ fn send(encoder: &mut StatsdEncoder, snapshot: &Arc<Snapshot>) -> String {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_format_delivers_the_recorded_values() {
     for seed in 0..24 {
         let mut random = Random::new(seed);

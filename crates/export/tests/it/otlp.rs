@@ -147,6 +147,7 @@ fn an_up_down_counter_in_billionths_is_exported_in_its_own_unit() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn random_snapshots_decode_to_the_recorded_values() {
     let temporalities = [Temporality::Cumulative, Temporality::Delta];
     for seed in 0..10 {

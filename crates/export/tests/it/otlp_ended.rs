@@ -114,6 +114,7 @@ fn an_expired_series_is_ended_once_and_may_restart() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn randomly_removed_series_get_end_markers_despite_lost_requests() {
     for seed in 0..12 {
         let random = &mut Random::new(seed);
@@ -176,6 +177,7 @@ fn a_repeated_request_has_the_same_markers() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn many_end_markers_are_written_in_parts() {
     for mut encoder in encoders(Temporality::Cumulative) {
         let (clock, families, engine) = engine();

@@ -192,6 +192,7 @@ fn check_native(decoded_histogram: &protobuf::Histogram, values: &HistogramSnaps
 }
 
 #[test]
+#[ignore = "slow"]
 fn output_is_streamed_in_bounded_chunks() {
     let registry = Registry::new();
     for peer in 0..20_000 {

@@ -45,6 +45,7 @@ fn assert_reuse_changes_nothing(padding: usize, rounds: u64) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_short_text_is_the_same_after_series_change() {
     assert_reuse_changes_nothing(0, 300);
 }

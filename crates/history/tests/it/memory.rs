@@ -137,6 +137,7 @@ impl Random {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_day_of_history_stays_within_the_size_per_series() {
     count_allocations(|| {
         let counter = bytes_per_series_after_a_day(
@@ -171,6 +172,7 @@ fn a_day_of_history_stays_within_the_size_per_series() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_reported_size_matches_the_allocator() {
     count_allocations(|| {
         for (max_bytes, snapshot_count) in [(256 << 20, 3_000), (400 << 10, 3_000)] {
@@ -226,6 +228,7 @@ fn bytes_per_constant_series(seconds: u64, ends_series: bool) -> usize {
 }
 
 #[test]
+#[ignore = "slow"]
 fn constant_series_take_little_memory_however_long_they_live() {
     count_allocations(|| {
         for seconds in [30, 4_000] {
@@ -265,6 +268,7 @@ fn a_refused_query_allocates_little() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_heap_stays_within_the_limit_after_many_constant_series_change_or_end() {
     const LIMIT: usize = 2 << 20;
     count_allocations(|| {

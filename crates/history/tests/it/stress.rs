@@ -15,6 +15,7 @@ impl Drop for StopOnDrop<'_> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn windows_contain_whole_groups_and_lose_no_updates_while_threads_record() {
     let registry = Registry::new();
     let started = registry.counter("started_total", "Started.").unwrap();

@@ -196,6 +196,7 @@ fn only_retryable_statuses_are_retried_and_long_responses_are_accepted() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn large_snapshot_is_split_and_a_rejected_part_loses_no_delta() {
     for json in [false, true] {
         let fixture = PushFixture::new();

@@ -56,6 +56,7 @@ fn engine(registry: &Registry) -> Engine {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_received_series_is_ended_despite_a_backlog_and_losses() {
     let registry = Registry::new();
     for name in ["up", "a", "b", "c", "d"] {

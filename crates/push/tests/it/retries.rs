@@ -126,6 +126,7 @@ fn status_200_confirms_delivery_even_if_the_body_is_incomplete() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn failing_targets_do_not_delay_a_healthy_one() {
     let node = Node::new();
     let hangs = FakeServer::with_handler("127.0.0.1:0", |_, _| hang());

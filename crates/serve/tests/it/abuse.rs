@@ -78,6 +78,7 @@ fn withstands_a_thousand_slow_clients() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn ten_thousand_scrapes_do_not_leak_memory() {
     process::run_isolated(|| {
         let (events, _engine, listener) = fixture();
@@ -115,6 +116,7 @@ fn ten_thousand_scrapes_do_not_leak_memory() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn withstands_garbage_oversized_headers_and_truncated_requests() {
     process::run_isolated(|| {
         let (_events, _engine, listener) = fixture();

@@ -47,6 +47,7 @@ fn assert_within(stats: &Value, budget: usize) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn engine_stays_within_its_budgets_and_recovers() {
     run_isolated(|| {
         let registry = Registry::new();

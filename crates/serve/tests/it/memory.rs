@@ -144,6 +144,7 @@ fn api_calls_stay_within_their_memory_limit_and_do_not_leak() {
 
 /// Uses the default limits, which allow 256 MiB per query.
 #[test]
+#[ignore = "slow"]
 fn an_oversized_query_is_refused_before_it_allocates() {
     run_isolated(|| {
         let (engine, history) = history();

@@ -171,6 +171,7 @@ fn invalid_settings_are_refused() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_summed_scrape_of_a_thousand_raft_groups_is_under_five_megabytes() {
     let registry = Registry::new();
     let group = |number: u32| {

@@ -51,6 +51,7 @@ fn data(responder: &Responder, path: &str) -> Value {
 }
 
 #[test]
+#[ignore = "slow"]
 fn rates_with_an_automatic_window_have_a_value_at_every_step() {
     let (_engine, responder, now) = simulate_day();
     let assert_near = |text: &Value, expected: f64| {

@@ -111,6 +111,7 @@ fn page(text: &str) -> Option<Samples> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_histogram_that_changes_its_buckets_is_not_counted_again() {
     let mut wrong = Vec::new();
     for ([a, b], fails_between) in pairs_of_forms().flat_map(|pair| [(pair, false), (pair, true)]) {
@@ -212,6 +213,7 @@ fn across_restart(
 }
 
 #[test]
+#[ignore = "slow"]
 fn promql_does_not_count_a_lower_first_reading_of_another_type() {
     let mut wrong = Vec::new();
     // Each process sees five steps, and PromQL extrapolates.

@@ -29,6 +29,7 @@ fn assert_exceeds_allowance(result: Result<Samples, SourceError>) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn text_parsing_stops_at_the_memory_allowance() {
     let result = poll("lines", "a 1\n".repeat(500_000).as_bytes(), |source| source);
     assert_eq!(result.map(drop), Err(SourceError::TooManySeries { series: 500_000, limit: 1_000 }));

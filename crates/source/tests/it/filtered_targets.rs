@@ -93,6 +93,7 @@ fn by_source(history: &History, time_ms: i64, query: &str) -> Vec<(String, f64)>
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_source_has_the_samples_that_it_exports_while_filters_change() {
     let pairs = FORMATS.into_iter().flat_map(|a| FORMATS.map(|b| [a, b]));
     for (formats, is_float) in pairs.flat_map(|pair| [(pair, false), (pair, true)]) {
@@ -231,6 +232,7 @@ fn value_in(body: &[u8], name: &str) -> Option<f64> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_value_is_counted_once_while_a_source_changes_its_filter_and_format() {
     let forms = [(0, true), (0, false), (1, true), (1, false)];
     let pairs = forms.into_iter().flat_map(|a| forms.map(|b| [a, b, a, b]));

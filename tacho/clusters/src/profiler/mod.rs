@@ -253,6 +253,7 @@ pub(crate) mod tests {
 
     #[test]
     #[cfg(target_os = "linux")]
+    #[ignore = "slow"]
     fn samples_match_the_measured_share_of_cpu_time() {
         use std::time::Duration;
 

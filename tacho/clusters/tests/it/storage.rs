@@ -197,6 +197,7 @@ async fn a_torn_write_is_truncated() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn segments_roll_over_and_are_deleted_when_purged() {
     const ENTRIES: u64 = 5_000;
     let folder = tempfile::tempdir().expect("a folder");

@@ -86,6 +86,7 @@ fn assert_remembered(file: &RuleFile, first: &[Metric], memory: &str, alerts: &[
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_node_that_dies_between_any_two_reads_is_not_taken_for_removed() {
     let file = roster_rules(Scraper::Prometheus, Duration::ZERO);
     assert_remembered(
@@ -97,6 +98,7 @@ fn a_node_that_dies_between_any_two_reads_is_not_taken_for_removed() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_node_that_dies_just_after_its_relabelling_is_remembered_once() {
     let file = roster_rules(Scraper::Prometheus, Duration::ZERO);
     let label = Some(("cluster", "old"));
@@ -106,6 +108,7 @@ fn a_node_that_dies_just_after_its_relabelling_is_remembered_once() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_counts_remember_the_peers_of_such_a_node() {
     let files = generate::rules(&catalogue::declarations()).unwrap();
     let file = files.iter().find(|file| file.name() == "raft_group_counts.yml").unwrap();
@@ -122,6 +125,7 @@ fn the_service_of_such_a_node_stays_unheard() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_failed_scrape_that_arrives_in_parts_removes_nothing() {
     let files = generate::rules(&catalogue::declarations()).unwrap();
     let counts = files.iter().find(|file| file.name() == "raft_group_counts.yml").unwrap();

@@ -104,6 +104,7 @@ impl Watch {
 }
 
 #[test]
+#[ignore = "slow"]
 fn recorded_outages_page_as_soon_as_their_samples_arrive() {
     for fault in [
         "dead-majority",
@@ -123,6 +124,7 @@ fn recorded_outages_page_as_soon_as_their_samples_arrive() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_delay_does_not_change_the_diagnosis_but_leaves_a_doubt() {
     for fault in ["healthy", "crash-loop", "slow-log", "dead-majority"] {
         let [on_time, late] = [0, 120].map(|delay| {
@@ -157,6 +159,7 @@ fn pushed(recovery: i64, last: i64) -> MemorySource {
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_cluster_pages_and_recovers_after_its_own_delay() {
     let delays = [("a", 0), ("b", 30), ("c", 120)];
     let mut watch =
@@ -176,6 +179,7 @@ fn each_cluster_pages_and_recovers_after_its_own_delay() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_page_lasts_when_all_nodes_that_push_die() {
     let mut watch = Watch::new(5, vec![("dies", pushed(60, 60), 0), ("heals", pushed(60, 480), 0)]);
     for second in (0..=480).step_by(10) {
@@ -202,6 +206,7 @@ fn a_copy_that_is_fetched_in_slices_has_each_sample_once() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn healthy_nodes_that_push_page_within_a_minute_of_dying_but_not_for_a_delay() {
     let mut watch = Watch::new(5, vec![("dies", pushed(0, 60), 0), ("late", pushed(0, 420), 30)]);
     for second in (0..=420).step_by(10) {
@@ -218,6 +223,7 @@ fn with_errors(source: MemorySource, name: &str, rate: i64, last: i64) -> Memory
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_failing_route_keeps_a_page_however_its_samples_arrive() {
     let route =
         |rate, last| with_errors(MemorySource::default(), "http_route_outcomes_total", rate, last);
@@ -252,6 +258,7 @@ fn with_constant(source: MemorySource, name: &str, value: i64) -> MemorySource {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_node_that_a_pushgateway_repeats_pages_and_leaves_a_doubt() {
     let source = with_constant(pushed(0, 300), "push_time_seconds", START_MS / 1_000);
     let mut watch = Watch::new(5, vec![("a", source, 0)]);

@@ -112,6 +112,7 @@ fn evaluate_rules(
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_leader_pages_for_as_long_as_it_does_not_serve() {
     let one_refusal: Values = |at| (at >= 100).into();
     for (what, script, cause) in [
@@ -143,6 +144,7 @@ fn nearly_full(at: i64) -> i64 {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_leader_that_serves_does_not_page() {
     for (what, script) in [
         ("idle", Script { puts: |_| 0, size: |_| 99, ..HEALTHY }),

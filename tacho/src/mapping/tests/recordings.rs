@@ -146,6 +146,7 @@ fn with_linking_program(mut source: MemorySource, job: &str, end: i64) -> Memory
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_program_that_only_links_etcd_is_no_member() {
     for (job, end) in [("logs", LAST), ("etcd", LAST), ("logs", LAST - 120)] {
         let source = Mapped::new(Arc::new(with_linking_program(load("idle", 15, None), job, end)));

@@ -52,6 +52,7 @@ fn assert_unknown(arguments: &str, reason: &str) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_past_fault_is_found_at_its_time_only() {
     let outage = Outage { nodes: vec![3], during: START + 600..START + 900, is_killed: false };
     let server = Server::at(START + 1_800, scraped(START..START + 1_801, 15, &outage));

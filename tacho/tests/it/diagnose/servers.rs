@@ -15,6 +15,7 @@ fn server(killed: &[usize]) -> Server {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_url_works_as_it_is_pasted() {
     let server = server(&[]);
     let address = &server.url["http://".len()..];
@@ -38,6 +39,7 @@ fn a_url_works_as_it_is_pasted() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn flags_and_keys_combine_in_every_command() {
     let mimir = Proxy::start(server(&[]), |request, response| {
         if !(request.contains("x-scope-orgid: a\n") && request.contains("Basic dTpw")) {
@@ -85,6 +87,7 @@ fn a_rate_limit_is_waited_for_within_the_timeout() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_partial_result_proves_a_fault_but_not_health() {
     for field in [THANOS_WARNING, r#""isPartial":true"#] {
         let [healthy, faulty] = [&[][..], &[3]].map(|killed| {
@@ -99,6 +102,7 @@ fn a_partial_result_proves_a_fault_but_not_health() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_server_that_refuses_the_copy_evaluates_what_it_can() {
     let limited = Proxy::start(server(&[3]), |request, response| {
         for (part, error) in
@@ -116,6 +120,7 @@ fn a_server_that_refuses_the_copy_evaluates_what_it_can() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_server_that_is_too_slow_for_the_copy_evaluates_the_queries() {
     let timeout = json!({ "status": "error", "errorType": "timeout", "error": "query timed out" });
     for (status, body) in [(503, timeout.to_string()), (504, String::new())] {

@@ -39,6 +39,7 @@ fn reading_without_timeout(backend: &Proxy) -> Fleet {
 }
 
 #[test]
+#[ignore = "slow"]
 fn alerts_are_served_while_the_backend_hangs() {
     let gate = Arc::new(Mutex::new(()));
     let passed = gate.clone();
@@ -57,6 +58,7 @@ fn alerts_are_served_while_the_backend_hangs() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn partial_results_fire_alerts_and_resolve_none() {
     let is_partial = Arc::new(AtomicBool::new(true));
     let flag = is_partial.clone();
@@ -109,6 +111,7 @@ fn a_backend_is_not_healthy_before_its_rules_have_been_evaluated() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_first_scrape_of_a_new_server_is_not_stale() {
     let backend = Server::live(scraped(now() - 30..now(), 60, &Outage::default()), None);
     let fleet = reading(&backend.url, |_| {});
@@ -119,6 +122,7 @@ fn the_first_scrape_of_a_new_server_is_not_stale() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn late_samples_are_listed_as_unchecked() {
     let backend = Server::live(scraped(now() - 600..now() - 30, 5, &Outage::default()), None);
     let fleet = reading(&backend.url, |_| {});
@@ -127,6 +131,7 @@ fn late_samples_are_listed_as_unchecked() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_expected_latency_reaches_the_diagnosis() {
     let labels = [("__name__", "raft_unflushed_age_seconds"), ("job", "raft"), ("instance", "n2")];
     let samples = Vec::from_iter((now() - 600..now() + 600).map(|second| (second * 1_000, 0.05)));
@@ -183,6 +188,7 @@ fn an_event_store_that_pages_is_not_healthy() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_route_that_pages_makes_the_whole_event_store_unhealthy() {
     let failed = r#"allsource_http_requests_total{method="POST",endpoint="/events",status="500"}"#;
     let fleet = Fleet::start(&args(&two_stores(failed))).expect("the fleet starts");

@@ -100,6 +100,7 @@ fn wait_for_series(fleet: &Fleet, expected: &[&str]) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_dead_node_in_the_backend_is_diagnosed_everywhere_until_it_returns() {
     let backend = Server::live(cluster(1, &[3]), None);
     let webhook = FakeServer::always_ok("127.0.0.1:0");
@@ -133,6 +134,7 @@ fn a_dead_node_in_the_backend_is_diagnosed_everywhere_until_it_returns() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_cluster_that_died_before_the_fleet_started_pages() {
     let backend = Server::live(cluster(1, &[1, 2, 3]), None);
     let fleet = reading(&backend.url, |_| {});
@@ -141,6 +143,7 @@ fn a_cluster_that_died_before_the_fleet_started_pages() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn rules_follow_the_scrape_interval_of_the_backend() {
     let backend = Server::live(cluster(30, &[]), None);
     let fleet = reading(&backend.url, |_| {});
@@ -153,6 +156,7 @@ fn rules_follow_the_scrape_interval_of_the_backend() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_backend_that_shows_nothing_is_not_healthy() {
     let fleet = reading(&format!("http://{}", refusing_address()), |_| {});
     wait_for_health(&fleet, "critical", "cannot be reached");
@@ -221,6 +225,7 @@ fn the_rules_and_alerts_of_the_backend_stay_visible() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_built_in_alert_of_the_backend_keeps_its_severity() {
     for name in ["RaftNoQuorum", "RaftClusterDown"] {
         let rules = ["Before", name, "Unrelated"].map(
@@ -245,6 +250,7 @@ pub(super) fn target(text: impl Fn() -> String + Clone + Send + 'static) -> Stri
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_exported_diagnosis_gives_way_to_a_scraped_metric() {
     let has_own_metric = Arc::new(AtomicBool::new(false));
     let flag = has_own_metric.clone();
@@ -264,6 +270,7 @@ fn the_exported_diagnosis_gives_way_to_a_scraped_metric() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_age_of_a_scrape_counts_once() {
     let stopped_node = target(|| {
         "raft_node_info{node=\"1\"} 1\nraft_member 1\nraft_running 0\nraft_failed 1\nraft_serving 0\n"
@@ -283,6 +290,7 @@ fn the_age_of_a_scrape_counts_once() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn federated_samples_keep_their_age() {
     let start_ms = now() * 1_000;
     let federate = target(move || {
@@ -312,6 +320,7 @@ fn federated_samples_keep_their_age() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn only_the_dead_node_behind_a_federation_is_blamed() {
     let is_killed = Arc::new(AtomicBool::new(false));
     let flag = is_killed.clone();

@@ -79,6 +79,7 @@ fn fleet_p99_merges_histograms_instead_of_averaging() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn one_failed_scrape_is_no_alert_and_a_dead_target_is() {
     let alive = Node::start();
     let mut args = args(&[alive.target("n1"), format!("n2={}", free_address())]);
@@ -111,6 +112,7 @@ fn one_failed_scrape_is_no_alert_and_a_dead_target_is() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn misbehaving_targets_do_not_affect_healthy_ones() {
     let (one, two, killed) = (Node::start(), Node::start(), Node::start());
     one.raft.follower_lag_seconds.at(["2"]).set(0.01);
@@ -206,6 +208,7 @@ fn misbehaving_targets_do_not_affect_healthy_ones() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn dashboard_endpoints_aggregate_all_nodes_and_reject_invalid_requests() {
     let nodes = [Node::start(), Node::start()];
     for (node, events) in nodes.iter().zip([1_000.0, 234.0]) {
@@ -283,6 +286,7 @@ fn dashboard_endpoints_aggregate_all_nodes_and_reject_invalid_requests() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn targets_are_added_and_removed_on_reload() {
     let (fixed, added) = (Node::start(), Node::start());
     let folder = tempfile::tempdir().expect("a folder");

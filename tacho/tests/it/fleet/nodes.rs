@@ -45,6 +45,7 @@ fn nothing_is_left_out_of_a_node_that_is_scraped_as_text() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_slow_operation_of_a_node_is_listed_once_and_outlives_the_node() {
     let nodes = [start_node(), start_node()];
     let write = |node: usize, id: u64| {

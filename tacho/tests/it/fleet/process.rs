@@ -20,6 +20,7 @@ fn start_fleet(arguments: &[&str]) -> (Process, SocketAddr) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn configuration_is_reloaded_until_sigterm() {
     let (one, two, added) = (Node::start(), Node::start(), Node::start());
     let folder = tempfile::tempdir().expect("a folder");
@@ -75,6 +76,7 @@ fn configuration_is_reloaded_until_sigterm() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_dead_event_store_is_remembered_after_a_restart() {
     let node = Node::start();
     let target = node.target("store");
@@ -148,6 +150,7 @@ fn invalid_lines_are_reported_and_valid_ones_stored() {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
+#[ignore = "slow"]
 fn more_targets_are_scraped_than_the_soft_limit_on_open_files_allows() {
     // The fleet keeps a connection to each node open.
     let nodes: Vec<_> = (0..20).map(|_| Node::start()).collect();

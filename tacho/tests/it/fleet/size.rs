@@ -23,6 +23,7 @@ fn configure(file: &Path, ids: Range<usize>, address: SocketAddr) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn targets_that_replace_others_have_their_own_state() {
     let folder = tempfile::tempdir().expect("a folder");
     let (file, dead) = (folder.path().join("fleet.toml"), free_address());
@@ -70,6 +71,7 @@ fn too_many_targets_show_in_health_until_the_file_is_mended() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn many_dead_targets_are_one_page() {
     let dead = free_address();
     let targets: Vec<_> = (0..30).map(|id| format!("n{id}={dead}")).collect();

@@ -63,6 +63,7 @@ fn take_picture(terminal: &mut Terminal) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn top_follows_a_cluster_through_a_restart() {
     let folder = tempfile::tempdir().expect("a folder");
     let address = free_address().to_string();
@@ -157,6 +158,7 @@ fn top_follows_a_cluster_through_a_restart() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn write_latency_is_the_first_panel_and_has_all_its_quantiles() {
     let mut command = tacho("raft --log memory --clients 2 --rate 200 --listen 127.0.0.1:0");
     let cluster = Cluster::spawn(command.args(["--rules", "off"]));

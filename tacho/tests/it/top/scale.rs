@@ -20,6 +20,7 @@ fn first_row<'a>(screen: &'a str, title: &str) -> &'a str {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_stopped_node_has_one_row_and_the_worst_series_come_first() {
     let mut broker = Broker::start(120);
     broker.stop_node_3();

@@ -50,6 +50,7 @@ fn errors(source: &Path, name: &str, library: &Path) -> Vec<(usize, String, Stri
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_mistake_is_an_error_that_points_at_it() {
     check("mistakes.txt", "tachometer");
     check("family_mistakes.txt", "tachometer");

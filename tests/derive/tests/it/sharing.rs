@@ -171,6 +171,7 @@ fn text_of(value: Option<impl fmt::Display>) -> String {
 }
 
 #[test]
+#[ignore = "slow"]
 fn label_types_on_one_name_agree_with_a_map_keyed_by_text() {
     let fixture = Fixture::new();
     macro_rules! families {

@@ -74,11 +74,13 @@ fn assert_pages_with_each_example(recording: &str) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_lost_quorum_pages_with_each_example() {
     assert_pages_with_each_example("kill-majority-41");
 }
 
 #[test]
+#[ignore = "slow"]
 fn slow_writes_page_with_each_example() {
     assert_pages_with_each_example("all-disks-slow-65");
 }

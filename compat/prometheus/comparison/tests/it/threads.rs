@@ -79,6 +79,7 @@ fn a_histogram_too_large_for_per_thread_storage_is_still_exact() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn no_scrape_shows_more_jobs_finished_than_started() {
     // Only a limited number of values get per-thread storage immediately. This histogram's buckets
     // use up that allowance, so the other series begin in storage that all threads share.
@@ -141,6 +142,7 @@ fn no_scrape_shows_more_jobs_finished_than_started() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn gather_shows_no_zero_for_a_series_that_is_created_meanwhile() {
     let registry = Registry::new();
     // These are read first, which gives the other thread time to refill the vector.

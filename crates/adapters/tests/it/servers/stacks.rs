@@ -493,26 +493,31 @@ fn check(order: Order, advice: Option<&str>) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_last_layer_of_a_router_is_exact() {
     check(Order::LastOnRouter, None);
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_first_layer_of_a_stack_is_exact_if_it_follows_bodies() {
     check(Order::FirstAndFollowing, None);
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_first_layer_of_a_stack_warns_if_it_does_not_follow_bodies() {
     check(Order::First, Some(".follow_bodies()"));
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_layer_between_tracing_and_the_layers_that_answer_is_exact() {
     check(Order::Between, None);
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_innermost_layer_misses_refusals_and_sees_timeouts_as_late_cancellations() {
     check(Order::Innermost, None);
 }

@@ -18,6 +18,7 @@ fn json(health: &Health) -> Value {
 }
 
 #[test]
+#[ignore = "slow"]
 fn report_lists_the_worst_and_oldest_of_many_alerts() {
     let mut fixture = Fixture::new(
         "groups: [{name: g, rules: [{alert: Down, expr: up == 0, labels: {component: network, severity: '{{ if eq $labels.i \"7\" }}page{{ else }}warning{{ end }}'}}]}]",

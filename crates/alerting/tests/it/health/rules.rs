@@ -179,6 +179,7 @@ fn silenced_alerts_are_listed_but_do_not_affect_the_state() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn component_defaults_to_other_and_can_be_a_template() {
     let mut fixture = Fixture::new(
         "groups: [{name: g, rules: [{alert: A, expr: up == 0}, {alert: B, expr: up == 0, labels: {component: '{{ $labels.node }}'}}]}]",

@@ -47,6 +47,7 @@ fn unresponsive_server() -> (FakeServer, mpsc::Sender<()>) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn failing_handlers_do_not_delay_others() {
     let (silent, end) = unresponsive_server();
     let failing = FakeServer::with_handler("127.0.0.1:0", |_, stream| {

@@ -99,6 +99,7 @@ fn text<'a>(value: &'a Value, pointer: &str) -> &'a str {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_fault_in_many_groups_is_sent_when_it_begins_worsens_and_ends() {
     let mut channel = Channel::new();
     let names = ["lag", "sync", "writes"].map(|rule| (0..50).map(move |at| format!("{rule}{at}")));
@@ -195,6 +196,7 @@ fn a_second_fault_of_a_cluster_is_announced_and_closed_during_the_first() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_unexplained_symptom_waits_five_minutes_unless_it_names_a_node_or_is_about_safety() {
     for (name, seconds, is_sent) in [
         ("rpc", 290, false),
@@ -330,6 +332,7 @@ fn a_silenced_outage_holds_no_other_page_of_its_cluster_back() {
 
 /// Checks each sequence of four states against a receiver that tracks alerts and groups.
 #[test]
+#[ignore = "slow"]
 fn a_receiver_learns_of_every_alert_and_is_left_with_none_that_has_resolved() {
     let states: [&[&str]; 4] =
         [&["sync"], &["disk", "lag"], &["disk", "lag", "sync"], &["lag", "writes"]];

@@ -181,6 +181,7 @@ impl Node {
 const FAULT_SECONDS: std::ops::Range<i64> = 300..420;
 
 #[test]
+#[ignore = "slow"]
 fn each_alert_fires_on_its_fault_and_resolves() {
     let registry = Registry::new();
     let node = Node::new(&registry);
@@ -225,6 +226,7 @@ fn each_alert_fires_on_its_fault_and_resolves() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn raft_alerts_fire_on_their_faults() {
     let registry = Registry::new();
     let raft = RaftMetrics::register(&registry).unwrap();

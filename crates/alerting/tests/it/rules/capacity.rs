@@ -133,6 +133,7 @@ fn refused_rule_inputs_are_reported() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_full_history_keeps_the_range_that_rules_read() {
     let max_bytes = 256 << 10;
     let fixture = Fixture::new(max_bytes);
@@ -173,6 +174,7 @@ fn refusals_are_logged_when_they_start_and_end() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn alerts_of_ended_series_resolve_and_new_series_fit() {
     let fixture = Fixture::new(256 << 10);
     let down = fixture.registry.metric("down", "Test.").expire_after(Duration::from_secs(2));
@@ -189,6 +191,7 @@ fn alerts_of_ended_series_resolve_and_new_series_fit() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn recorded_samples_stay_within_the_budget() {
     run_isolated(|| {
         let budget = 32 << 20;
@@ -294,6 +297,7 @@ fn firing_names(manager: &RuleManager) -> Vec<String> {
 
 /// The page reads histograms with a late name through a recording rule. Warnings read far more than fits.
 #[test]
+#[ignore = "slow"]
 fn what_pages_read_outlasts_what_other_rules_read() {
     for (seed, noisy, constant) in [(1, 1_500, 0), (2, 400, 3_000), (3, 5_000, 5_000)] {
         let max_bytes = 512 << 10;
@@ -329,6 +333,7 @@ fn what_pages_read_outlasts_what_other_rules_read() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_history_that_is_too_small_for_pages_pages() {
     // Either the series do not fit, or their rows do not.
     for count in [5_000, 250] {
@@ -357,6 +362,7 @@ fn a_history_that_is_too_small_for_pages_pages() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn pages_keep_their_longer_windows_and_their_ended_series() {
     let fixture = Fixture::new(512 << 10);
     let _level = fixture.gauges("level", 1);

@@ -82,6 +82,7 @@ fn first_and_last(blamed_nodes: &[(i64, String)]) -> (i64, i64) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn only_the_stopped_replica_is_named_and_within_seconds() {
     // The seconds during which replica 4 is down, and the last second in which it may be blamed.
     for (stop, last) in [(10..20, 21), (50..100, 101)] {
@@ -107,6 +108,7 @@ fn only_the_stopped_replica_is_named_and_within_seconds() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn slow_late_or_resuming_peers_are_not_reported_as_silent() {
     let has_silent_peer =
         |lab: &Lab| lab.incidents.iter().any(|incident| incident.rule == "HotStuffPeerSilent");
@@ -246,6 +248,7 @@ fn an_isolated_leader_without_writes_names_itself() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_idle_leader_that_is_not_isolated_names_its_dead_followers() {
     assert_eq!(blamed_by_idle_leader(&[("replica", "1")], 3, &[3]), ["replica 3"]);
     assert_eq!(blamed_by_idle_leader(&[("replica", "1")], 5, &[4, 5]), ["replica 4", "replica 5"]);

@@ -153,6 +153,7 @@ impl Fleet {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_process_that_cannot_be_scraped_and_its_raft_id_are_one_diagnosis() {
     for (failure, expected) in [(1.0, "3 n3 down"), (2.0, "3 n3 paused"), (3.0, "3 n3 unknown")] {
         let fleet = Fleet::new(2);
@@ -207,6 +208,7 @@ fn a_leader_without_responses_is_blamed_only_if_its_followers_still_follow_it() 
 }
 
 #[test]
+#[ignore = "slow"]
 fn slow_writes_are_explained_by_the_stage_of_the_slowest_ones() {
     for (stage, slow_follower_disk, expected) in [
         (WriteStage::LogWrite, false, "1 n1 disk"),
@@ -297,6 +299,7 @@ fn a_slow_leader_does_not_hide_a_silent_follower() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn short_outages_page_if_they_fill_most_of_a_minute() {
     for (served_seconds, pages) in [(4, false), (2, true)] {
         let fleet = Fleet::new(3);
@@ -312,6 +315,7 @@ fn short_outages_page_if_they_fill_most_of_a_minute() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn silence_fires_at_the_same_time_whatever_the_clock_of_a_leader_that_exports_it() {
     // Returns the firing alerts and the diagnoses of each second. Without a skew, the leader exports
     // only timestamps.

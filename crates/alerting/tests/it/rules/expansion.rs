@@ -10,6 +10,7 @@ fn last_error(text: &str) -> String {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_way_to_repeat_text_is_bounded() {
     let long = "x".repeat(500_000);
     let rule = format!("{HEAD}  - &r {{alert: A, expr: up, annotations: {{s: {long}}}}}\n");

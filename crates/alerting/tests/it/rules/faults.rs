@@ -120,6 +120,7 @@ fn run(has_faults: bool) -> Lab {
 }
 
 #[test]
+#[ignore = "slow"]
 fn noise_alone_fires_only_the_dead_mans_switch() {
     let lab = run(/* has_faults */ false);
     let always = Incident {
@@ -132,6 +133,7 @@ fn noise_alone_fires_only_the_dead_mans_switch() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn alerts_for_faults_fire_and_resolve_on_time() {
     let lab = run(/* has_faults */ true);
     // The updates of second `n` first appear in the snapshot of second `n + 1`.

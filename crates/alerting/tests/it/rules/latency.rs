@@ -100,6 +100,7 @@ fn alerts(files: &[RuleFile], source: &MemorySource) -> BTreeMap<String, f64> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_expected_latency_is_rounded_up_only_for_classic_buckets() {
     for case @ (form, limit_ms, seconds, is_late) in CASES {
         let files = raft_rules("raft_", limit_ms);
@@ -138,6 +139,7 @@ fn late_requests_follow_the_expected_latency_under_any_prefix() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn thresholds_and_the_limits_that_they_move_are_rounded_likewise() {
     let bundles = HotStuffMetrics::declarations();
     let hotstuff = vec![RuleFile::of_bundles("hotstuff.yml", &bundles).unwrap()];

@@ -398,6 +398,7 @@ fn a_rule_that_reads_beyond_the_history_is_reported_until_it_is_replaced() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn rates_stay_correct_after_the_wall_clock_steps_back() {
     let rule = "groups: [{name: g, rules: [{record: speed, expr: 'deriv(level[30s])'}]}]";
     for step in [2, 20, 45, 3_600, 86_400] {

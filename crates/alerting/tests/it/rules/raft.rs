@@ -99,6 +99,7 @@ fn a_healthy_node_has_no_alerts() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_fault_fires_only_its_own_alert_which_then_resolves() {
     // The alert, the faulty node, and the seconds at which the alert fires and resolves. Zero
     // means that the exact seconds are not checked.

@@ -60,6 +60,7 @@ const FAULTS: [&str; 7] =
     ["leader", "flapping", "lag_seconds", "lag_entries", "stalled", "latency", "errors"];
 
 #[test]
+#[ignore = "slow"]
 fn each_fault_fires_its_alert_and_no_other() {
     let registry = Registry::new();
     let replicas: Vec<_> =

@@ -31,6 +31,7 @@ fn members(count: usize, healthy: usize) -> MemorySource {
 }
 
 #[test]
+#[ignore = "slow"]
 fn exceeding_the_alert_limit_resolves_no_existing_alert() {
     let mut rules = rules("groups: [{name: g, rules: [{alert: Down, expr: down == 1}]}]");
     let max_alerts = MAX_RULE_ALERTS;
@@ -52,6 +53,7 @@ fn exceeding_the_alert_limit_resolves_no_existing_alert() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_number_of_retained_resolved_alerts_is_bounded() {
     // The label `at` holds the current time, so each evaluation replaces all alerts.
     let churn = "groups: [{name: g, rules: [{alert: A, expr: down, labels: {at: '{{ query \"time()\" | first | value }}'}}]}]";

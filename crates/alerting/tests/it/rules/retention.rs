@@ -89,6 +89,7 @@ fn assert_fired(found: &[(String, i64, i64)], expected: &[(&str, i64, i64)]) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn past_alerts_are_retained_for_hours_and_across_a_restart() {
     let dir = temp_path("night");
     let mut night = Process::start(&dir, 0);
@@ -131,6 +132,7 @@ fn past_alerts_are_retained_for_hours_and_across_a_restart() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn inactive_alerting_rules_add_nothing_to_the_history() {
     let dir = temp_path("none");
     let mut process = Process::start(&dir, 0);

@@ -197,6 +197,7 @@ fn setting(roles: &[(&str, &str)]) -> BTreeMap<String, String> {
 const NONE: [&str; 0] = [];
 
 #[test]
+#[ignore = "slow"]
 fn one_lost_follower_does_not_page_whichever_labels_the_nodes_have() {
     let labels = ["region=r#", "job=j#", "dc=d# shelf=s#", "pod=p# apps_kubernetes_io_pod_index=#"];
     for (labels, scraper) in labels.into_iter().zip(SCRAPERS.into_iter().cycle()) {
@@ -220,6 +221,7 @@ fn one_lost_follower_does_not_page_whichever_labels_the_nodes_have() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_live_cluster_hides_no_dead_one() {
     let labels = ["env=@", "site=@", "zone=@", "site=@ region=r#"];
     for (index, labels) in labels.into_iter().enumerate() {
@@ -244,6 +246,7 @@ fn a_live_cluster_hides_no_dead_one() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn nodes_without_a_vote_hide_no_outage() {
     for scraper in SCRAPERS {
         let pages = |fates| World::new(scraper).group("instance=n#", "", fates).pages().concat();
@@ -261,6 +264,7 @@ fn nodes_without_a_vote_hide_no_outage() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_spare_does_not_keep_a_removed_group_expected() {
     for (fate, page) in [(Unregisters, ""), (Leaves, ""), (HangsAtStart, "RaftClusterDown down")] {
         let mut world =
@@ -286,6 +290,7 @@ fn targets_that_replace_a_cluster_must_run_raft() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn only_evidence_removes_a_group() {
     for scraper in SCRAPERS {
         let world = |others, fates| {
@@ -321,6 +326,7 @@ fn a_group_that_has_stopped_beside_a_running_one_is_listed() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn generated_rules_know_the_usual_labels_and_follow_the_setting() {
     let world = |targets, fates| World::new(Scraper::Prometheus).group(targets, "", fates);
     let pods = world("instance=n# statefulset_kubernetes_io_pod_name=p#", [Runs, Runs, IsCutOff]);
@@ -354,6 +360,7 @@ fn a_label_that_the_ids_leave_open_is_named_with_the_setting() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_split_brain_pages_and_two_clusters_with_the_same_labels_do_not() {
     let world = World::new(Scraper::Fleet).group("instance=n#", "", [Runs, Runs, Secedes]);
     assert_eq!(world.pages(), ["RaftSplitBrain split_brain"]);

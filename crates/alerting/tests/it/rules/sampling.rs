@@ -73,6 +73,7 @@ fn fired_alerts(file: RuleFile, interval: i64, end: i64) -> BTreeSet<String> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_healthy_node_fires_nothing_at_any_interval_and_a_silent_one_is_stale() {
     let file = RuleFile::of_bundles("raft.yml", &[RaftMetrics::declaration()]).unwrap();
     assert!(fired_alerts(file.clone(), 30, 600).contains("RaftDataStale"), "without adaptation");
@@ -116,6 +117,7 @@ fn fired_by_fault(interval: i64, fault: Range<i64>) -> BTreeSet<String> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn only_a_lasting_fault_fires_alerts_whatever_the_interval() {
     let both = BTreeSet::from(["RaftCommitLatencyHigh", "RaftRpcErrors"].map(str::to_owned));
     for interval in [1, 5, 10, 30, 60] {

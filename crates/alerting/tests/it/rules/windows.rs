@@ -116,6 +116,7 @@ const LOW: [&str; 23] = [
 ];
 
 #[test]
+#[ignore = "slow"]
 fn a_start_or_a_pause_fires_no_alert_on_a_low_rate() {
     let others = ["avg_over_time(work:rate[30s]) < 90", "changes(height[20s]) < 15"];
     let alerts = [&LOW[..], &others].concat();

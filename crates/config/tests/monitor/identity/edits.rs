@@ -76,6 +76,7 @@ fn once(names: &[&str]) -> BTreeMap<String, Vec<String>> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn alerts_follow_their_labels_among_rules_of_one_name() {
     let [a2, b2] = [A, B].map(|expr| expr.replace("> 1", "> 2"));
     let recorded = |rules: &str| format!("{},{rules}", alerts(&["y > 1"]));

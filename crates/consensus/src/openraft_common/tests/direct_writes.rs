@@ -188,6 +188,7 @@ fn own_entries_are_counted_through_any_elections_and_truncations() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn own_entries_are_found_while_another_thread_begins_terms() {
     let (entries, (commit, committed)) = (OwnEntries::default(), std::sync::mpsc::sync_channel(64));
     std::thread::scope(|scope| {

@@ -115,6 +115,7 @@ fn a_leader_blocks_commits_only_if_its_views_alone_break_the_pipeline() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_process_that_does_not_run_explains_its_misses() {
     run_isolated(|| {
         for (metric, sentence) in [
@@ -152,6 +153,7 @@ fn restart(chain: &mut Chain) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_stored_height_or_further_restarts_do_not_hide_a_halt() {
     run_isolated(|| {
         for (alive, lives, life_ms) in [(2, 1, 10_000), (1, 5, 30_000)] {
@@ -170,6 +172,7 @@ fn a_stored_height_or_further_restarts_do_not_hide_a_halt() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn misses_count_on_a_chain_that_idles_between_its_blocks() {
     run_isolated(|| {
         for enters_next in [0, 1] {

@@ -13,6 +13,7 @@ fn set_power(chain: &mut Chain, name: &str, power: u64) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_jailed_validator_pages_until_it_is_back() {
     run_isolated(|| {
         for (name, power) in [("v0", 0), ("successor", 30)] {

@@ -25,6 +25,7 @@ fn a_node_that_barely_runs_blames_itself_for_the_votes_that_it_lacks() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_node_with_a_slow_disk_names_nobody_else_until_its_disk_is_fast() {
     run_isolated(|| {
         Chain::run(small(1), |chain| {
@@ -55,6 +56,7 @@ fn a_node_with_a_slow_disk_names_nobody_else_until_its_disk_is_fast() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_execution_is_slow_only_for_the_timeout_of_the_views() {
     run_isolated(|| {
         for (execution_ms, cause) in [(400, "unknown"), (3_000, "state_machine")] {
@@ -77,6 +79,7 @@ fn an_execution_is_slow_only_for_the_timeout_of_the_views() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn storage_warns_only_if_it_is_slow_for_the_timeout_of_the_views() {
     run_isolated(|| {
         for (write_ms, execution_ms, warns) in

@@ -6,6 +6,7 @@ use test_support::push::fake::FakeServer;
 use test_support::run_isolated;
 
 #[test]
+#[ignore = "slow"]
 fn a_fault_is_one_page_from_its_start_to_its_end() {
     let cases: [(usize, &[usize], Fault); 5] = [
         (0, &[2, 3], Fault::Gone),

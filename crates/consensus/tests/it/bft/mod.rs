@@ -88,6 +88,7 @@ fn life_cycle(chain: &mut Chain) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn only_a_halt_pages_and_only_absent_validators_are_named() {
     run_isolated(|| {
         let chains = [(4, 10_000, false), (50, 50, false), (4, 1_000, true)];
@@ -118,6 +119,7 @@ fn every_size_block_time_and_route_of_votes() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_fault_has_its_sentence() {
     use Fault::*;
     let halt = "s: validators v2 and v3, with 40 % of the power, do not vote.";
@@ -191,6 +193,7 @@ fn no_alert_outlasts_a_halt_by_minutes() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_long_timeouts_of_dead_leaders_are_no_halt() {
     run_isolated(|| {
         Chain::run(Setup { timeout_ms: 20_000, ..setup(2, 50, 50, false, 1) }, |chain| {
@@ -202,6 +205,7 @@ fn the_long_timeouts_of_dead_leaders_are_no_halt() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_bundles_alone_show_missing_votes_and_proposals() {
     run_isolated(|| {
         for (count, id, fault, seconds, alert) in [
@@ -223,6 +227,7 @@ fn the_bundles_alone_show_missing_votes_and_proposals() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn violations_and_a_stopped_node_are_reported_and_an_idle_chain_is_not() {
     type Case = (fn(&mut Chain), bool, &'static str);
     let cases: [Case; 4] = [

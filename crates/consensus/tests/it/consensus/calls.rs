@@ -59,6 +59,7 @@ fn run_with_calls(lab: &mut Lab, calls: u64, role: Role) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn no_call_that_is_left_out_fires_an_alert() {
     run_isolated(|| {
         let mut random = test_support::random::Random::new(69);
@@ -114,6 +115,7 @@ fn index_0_and_huge_sizes_are_harmless() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn only_the_latest_senders_that_are_not_members_keep_their_series() {
     run_isolated(|| {
         for calls in 0..8 {

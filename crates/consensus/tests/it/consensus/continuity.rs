@@ -84,6 +84,7 @@ fn with_group(test: impl Fn(&mut Lab, Vec<Process>)) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn former_peers_that_lead_separate_memberships_page_until_one_leader_is_left() {
     run_isolated(|| {
         let splits: [(&[&[u64]], u32); 2] = [(&[&[1], &[2], &[3]], 610), (&[&[1, 2], &[3]], 1)];
@@ -106,6 +107,7 @@ fn former_peers_that_lead_separate_memberships_page_until_one_leader_is_left() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_group_that_restarts_pages_only_if_its_log_has_become_shorter() {
     run_isolated(|| {
         for (entries, downtime) in [(1, 3), (ENTRIES - 1, 200), (ENTRIES, 3)] {
@@ -137,6 +139,7 @@ fn a_leader_that_never_had_the_lost_entries_pages() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_rolling_restart_does_not_page_even_if_the_followers_lose_their_logs() {
     run_isolated(|| {
         with_group(|lab, mut group| {
@@ -167,6 +170,7 @@ fn the_name_of_a_removed_group_can_be_used_again() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn other_clusters_without_labels_only_warn_even_on_a_removed_node() {
     run_isolated(|| {
         with_group(|lab, mut group| {

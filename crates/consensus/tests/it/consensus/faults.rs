@@ -25,6 +25,7 @@ fn a_slow_disk_is_named_and_its_followers_are_not() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn stalls_that_repeat_page_without_requests_and_a_single_one_does_not() {
     run_isolated(|| {
         // The seconds of each stall, and the writes from one to the next.

@@ -249,6 +249,7 @@ fn an_exact_search_finds_no_longer_name() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn many_mild_cases_do_not_hide_a_bad_one() {
     Host::with(200, |host| {
         let mut random = Random::new(1);

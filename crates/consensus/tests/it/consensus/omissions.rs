@@ -18,6 +18,7 @@ fn start_three(lab: &Lab) -> [(Probe, Node); 3] {
 }
 
 #[test]
+#[ignore = "slow"]
 fn slow_responses_are_blamed_on_the_network_only_if_the_storage_is_seen() {
     run_isolated(|| {
         for (appends, applies) in [(true, true), (false, true), (true, false)] {

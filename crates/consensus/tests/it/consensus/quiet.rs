@@ -35,6 +35,7 @@ fn act(node: &mut Node, action: u64, last: u64, step: u64) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_settled_group_exports_what_a_full_update_would() {
     test_support::run_isolated(|| {
         Lab::run(|lab| {

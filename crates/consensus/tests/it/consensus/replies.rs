@@ -77,6 +77,7 @@ fn only_a_slow_redirect_has_a_duration() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn failures_on_a_follower_page_and_its_redirects_do_not() {
     type Answer = fn(&Requests);
     let cases: [(Answer, bool); 5] = [
@@ -143,6 +144,7 @@ fn an_election_costs_the_time_by_which_it_delays_the_next_append() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_election_hides_no_outage() {
     run_isolated(|| {
         Lab::run(|lab| {

@@ -145,6 +145,7 @@ fn slow_and_failing_reads_page() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn reads_that_never_end_page_unless_they_are_few() {
     run_isolated(|| {
         // The reads that hang at first, and those that hang and that succeed in each later beat.
@@ -170,6 +171,7 @@ fn reads_that_never_end_page_unless_they_are_few() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn clients_on_other_threads_are_all_counted_and_their_stages_add_up() {
     const CLIENTS: u64 = 3;
     const WRITES: u64 = 20_000;

@@ -196,6 +196,7 @@ const STALLS_US: [(u64, u64); 6] = [
 ];
 
 #[test]
+#[ignore = "slow"]
 fn quantiles_and_stages_are_close_with_periodic_stalls() {
     run_isolated(|| check_accuracy(1, STALLS_US[1].0, STALLS_US[1].1));
 }

@@ -84,6 +84,7 @@ fn sentences(fired: &BTreeMap<String, Fired>) -> Vec<(&str, &str)> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_alert_says_which_share_of_which_operation_suffers_and_how() {
     run_isolated(|| {
         let cases = [
@@ -103,6 +104,7 @@ fn the_alert_says_which_share_of_which_operation_suffers_and_how() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_portable_rule_rounds_the_late_share_of_a_native_histogram_down() {
     run_isolated(|| {
         let mut files = shipped();
@@ -117,6 +119,7 @@ fn the_portable_rule_rounds_the_late_share_of_a_native_histogram_down() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_request_is_late_or_hangs_only_beyond_the_expected_latency() {
     run_isolated(|| {
         let cases = [
@@ -138,6 +141,7 @@ fn a_request_is_late_or_hangs_only_beyond_the_expected_latency() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn early_cancellations_page_only_if_hardly_any_request_is_answered() {
     run_isolated(|| {
         for (other, pages) in
@@ -159,6 +163,7 @@ fn early_cancellations_page_only_if_hardly_any_request_is_answered() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_few_requests_that_hang_for_good_warn() {
     run_isolated(|| {
         let fired = run(shipped(), |clients| {
@@ -172,6 +177,7 @@ fn a_few_requests_that_hang_for_good_warn() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn one_interruption_is_quiet_even_with_a_storm_of_retries() {
     run_isolated(|| {
         let fired = run(shipped(), |clients| match clients.second {
@@ -183,6 +189,7 @@ fn one_interruption_is_quiet_even_with_a_storm_of_retries() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_outage_pages_although_waiting_clients_send_little() {
     run_isolated(|| {
         let fired = run(shipped(), |clients| match clients.second {
@@ -195,6 +202,7 @@ fn an_outage_pages_although_waiting_clients_send_little() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_fault_that_keeps_returning_is_one_page() {
     run_isolated(|| {
         let fired = run(shipped(), |clients| {

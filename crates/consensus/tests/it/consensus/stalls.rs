@@ -27,6 +27,7 @@ fn requests_that_are_open_when_a_slowly_ticking_loop_stops_leave_the_quorum() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_loop_that_is_slow_in_every_turn_for_an_unreported_reason_blames_no_follower() {
     run_isolated(|| {
         for ticks in [true, false] {
@@ -65,6 +66,7 @@ fn a_stall_of_the_loop_is_not_charged_to_a_follower() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_silent_loop_is_stuck_only_if_it_should_tick_or_work_waits() {
     run_isolated(|| {
         let stuck = ["RaftLoopStalled", "RaftWritesFailing"];

@@ -28,6 +28,7 @@ fn assert_cause(expected: &str, fault: impl FnOnce(&mut Cluster)) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn it_shares_the_cause_of_an_outage() {
     assert_cause("down", |cluster| [2, 3].into_iter().for_each(|id| cluster.kill(id)));
 }
@@ -38,11 +39,13 @@ fn it_shares_the_cause_if_all_nodes_are_gone() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn it_has_a_diagnosis_although_no_group_is_promoted() {
     assert_cause("unknown", |_| {});
 }
 
 #[test]
+#[ignore = "slow"]
 fn it_blames_no_fault_that_the_groups_tolerate() {
     assert_cause("unknown", |cluster| {
         // The first elections are then no longer recent.

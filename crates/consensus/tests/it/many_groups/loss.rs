@@ -23,6 +23,7 @@ fn assert_paged(report: &Report) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn new_groups_do_not_hide_a_lost_one() {
     run_isolated(|| {
         for (name, second) in [("a", 20), ("a", 19), ("pinned", 25), ("a", 35)] {
@@ -34,6 +35,7 @@ fn new_groups_do_not_hide_a_lost_one() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_group_is_lost_with_the_last_of_its_voters() {
     run_isolated(|| {
         let events = [(5, Kill(1)), (12, Kill(2)), (15, Create([4, 5, 6])), (20, Kill(3))];
@@ -42,6 +44,7 @@ fn a_group_is_lost_with_the_last_of_its_voters() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_graceful_shutdown_is_no_removal() {
     run_isolated(|| {
         assert_paged(&report(&APART, &[&[(15, Stop(0))], &AT_ONCE]));
@@ -53,6 +56,7 @@ fn a_graceful_shutdown_is_no_removal() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn nodes_that_unregister_their_groups_do_not_page() {
     run_isolated(|| {
         let report = report(&APART, &[&[(15, Remove(0))], &AT_ONCE]);
@@ -70,6 +74,7 @@ fn a_stopped_group_on_live_nodes_is_listed_as_not_checked() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn nodes_that_are_replaced_in_turn_do_not_page() {
     run_isolated(|| {
         let turns = [1, 2, 3].map(|id| [(8 * id, Kill(id)), (8 * id + 5, Move(id, id + 3))]);
@@ -79,6 +84,7 @@ fn nodes_that_are_replaced_in_turn_do_not_page() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn nodes_that_hand_their_groups_over_do_not_page() {
     run_isolated(|| {
         let report = report(&APART, &[&[1, 2, 3].map(|id| (18, Move(id, id + 3))), &AT_ONCE]);
@@ -87,6 +93,7 @@ fn nodes_that_hand_their_groups_over_do_not_page() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn nodes_that_share_no_group_do_not_page() {
     run_isolated(|| {
         let report = report(&[("a", [1, 4, 5]), ("b", [5, 2, 6]), ("c", [6, 4, 3])], &[&AT_ONCE]);

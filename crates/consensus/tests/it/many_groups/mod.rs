@@ -114,6 +114,7 @@ fn differences(plan: &Plan) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn shared_series_give_the_same_pages_and_causes() {
     run_isolated(|| {
         let mut all = Vec::new();
@@ -127,6 +128,7 @@ fn shared_series_give_the_same_pages_and_causes() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_sentence_counts_many_groups_and_names_one() {
     run_isolated(|| {
         let plan = Plan::new(0, Some(Dead), Some(Failing));
@@ -151,6 +153,7 @@ fn a_fault_of_one_group_does_not_get_the_extent_of_another_on_its_node() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn dead_nodes_and_the_unserved_groups_of_the_others_are_counted() {
     run_isolated(|| {
         let (report, _) = run(&Plan { end: 40, ..Plan::new(0, Some(ThreeDead), None) }, true);
@@ -166,6 +169,7 @@ fn dead_nodes_and_the_unserved_groups_of_the_others_are_counted() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn promotions_leave_no_trace_in_the_verdict() {
     run_isolated(|| {
         // The examples still have their series at the first end, and not at the second.

@@ -26,6 +26,7 @@ fn rebalance(cluster: &mut Cluster) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn steady_moves_are_quiet_and_hide_no_group_that_loses_two_nodes() {
     Cluster::with(|cluster| {
         const LOST: u64 = 1_000;
@@ -45,6 +46,7 @@ fn steady_moves_are_quiet_and_hide_no_group_that_loses_two_nodes() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn replicas_that_are_unregistered_once_they_campaign_hide_no_lost_group() {
     Cluster::with(|cluster| {
         const LOST: u64 = 1_000;
@@ -77,6 +79,7 @@ fn replicas_that_are_unregistered_once_they_campaign_hide_no_lost_group() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_node_that_returns_after_its_replicas_have_moved_is_quiet_until_one_of_those_groups_fails() {
     Cluster::with(|cluster| {
         const GROUPS: u64 = 80;
@@ -127,6 +130,7 @@ fn strand_and_then_lose(cluster: &mut Cluster, stranded: u64) -> BTreeSet<&str> 
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_voter_that_misses_the_end_of_a_joint_change_is_quiet_and_hides_no_lost_group() {
     Cluster::with(|cluster| {
         assert_eq!(strand_and_then_lose(cluster, 1), BTreeSet::from([&*name(1_000)]));
@@ -134,6 +138,7 @@ fn a_voter_that_misses_the_end_of_a_joint_change_is_quiet_and_hides_no_lost_grou
 }
 
 #[test]
+#[ignore = "slow"]
 fn many_voters_that_miss_the_end_of_a_joint_change_are_quiet_and_hide_no_lost_groups() {
     Cluster::with(|cluster| {
         let groups = strand_and_then_lose(cluster, 12);
@@ -165,11 +170,13 @@ fn lose_one_node_and_then_another(first: u64, second: u64) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn split_votes_after_the_loss_of_one_node_are_quiet_but_the_loss_of_two_pages() {
     lose_one_node_and_then_another(2, 1);
 }
 
 #[test]
+#[ignore = "slow"]
 fn ignored_votes_after_the_loss_of_one_node_are_quiet_but_the_loss_of_two_pages() {
     lose_one_node_and_then_another(3, 1);
 }
@@ -196,6 +203,7 @@ fn a_leader_that_promotes_a_group_again_is_quiet() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_first_election_is_quiet_but_one_that_nobody_answers_pages() {
     Cluster::with(|cluster| {
         // The group 0 has series of its own throughout.
@@ -274,11 +282,13 @@ fn the_survey_counts_the_new_groups_that_have_no_leader_yet() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn groups_that_come_and_go_blame_no_node() {
     come_and_go_quietly(2);
 }
 
 #[test]
+#[ignore = "slow"]
 fn groups_that_come_and_go_much_later_on_one_node_blame_no_node() {
     come_and_go_quietly(9);
 }

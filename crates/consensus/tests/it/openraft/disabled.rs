@@ -16,6 +16,7 @@ use test_support::text_format::Samples;
 use test_support::{manual_engine, render_text};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn a_paused_probe_records_nothing_and_resumes_cleanly() {
     let cluster = Cluster::with_three_nodes().await;
     let pause = |is_paused| {

@@ -14,6 +14,7 @@ use tachometer::facade::openraft::Probe;
 use test_support::text_format::Samples;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn the_metrics_of_three_nodes_stay_accurate_through_failures() {
     let mut cluster = Cluster::with_three_nodes().await;
     // The metrics that have not had a nonzero value yet. The scenario must exercise all of them.

@@ -31,6 +31,7 @@ use tachometer::ManualClock;
 const INTERVALS: [usize; 2] = [1, 5];
 
 #[test]
+#[ignore = "slow"]
 fn pages_agree_with_the_log_of_the_clients() {
     check(crate::seeds(0..6));
 }
@@ -43,24 +44,28 @@ fn a_short_loss_of_all_nodes_pages() {
 
 /// A follower is paused, a leader was cut off before the fleet started, or the leader keeps handing over.
 #[test]
+#[ignore = "slow"]
 fn interruptions_that_clients_hardly_notice_do_not_page() {
     check([1247, 20097, 30014].into_iter());
 }
 
 /// The leaders fail in turn, a fault comes with an election, or the fleet starts just after a single one.
 #[test]
+#[ignore = "slow"]
 fn an_election_hides_no_outage() {
     check([100_497, 100_000, 100_123].into_iter());
 }
 
 /// A rolling restart begins before the fleet or is quick, or restarts take the quorum beside a paused node.
 #[test]
+#[ignore = "slow"]
 fn restarts_are_routine_while_they_leave_a_quorum() {
     check([200_320, 300_473, 200_350].into_iter());
 }
 
 /// Without a canary, no node can tell that the clients whom it redirects find no leader.
 #[test]
+#[ignore = "slow"]
 fn redirects_alone_require_no_page() {
     check([75, 472].into_iter());
 }

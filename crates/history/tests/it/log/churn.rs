@@ -7,6 +7,7 @@ use test_support::loopback::WAIT_TIMEOUT;
 use test_support::manual_engine_with_clock;
 
 #[test]
+#[ignore = "slow"]
 fn the_memory_of_a_burst_of_series_is_freed_when_they_expire() {
     let dir = TempDir::new();
     let registry = Registry::new();

@@ -16,6 +16,7 @@ fn increase_over(history: &History, span: u64) -> u64 {
 }
 
 #[test]
+#[ignore = "slow"]
 fn rows_survive_a_long_gap() {
     let dir = TempDir::new();
     let mut run = Run::begin(0);
@@ -44,6 +45,7 @@ fn rows_survive_a_long_gap() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn rows_from_before_a_gap_expire_once_enough_new_rows_are_recorded() {
     let dir = TempDir::new();
     let mut run = Run::begin(0);

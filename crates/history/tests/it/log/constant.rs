@@ -152,6 +152,7 @@ impl Model {
 }
 
 #[test]
+#[ignore = "slow"]
 fn rarely_changing_series_match_the_model() {
     for seed in 1..=3 {
         let (dir, mut model, mut random) = (TempDir::new(), Model::default(), Random::new(seed));

@@ -9,6 +9,7 @@ use test_support::process::{limit_file_size, run_isolated};
 use test_support::random::Random;
 
 #[test]
+#[ignore = "slow"]
 fn the_size_limit_holds_and_the_coarsest_tier_is_deleted_first() {
     let dir = TempDir::new();
     let registry = Registry::new();

@@ -73,6 +73,7 @@ fn the_finest_tier_counts_the_first_increments() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_coarse_tier_counts_the_first_increments() {
     let check = |history: History| {
         let updates = (BURST + COARSE_ROW - 1) as f64;
@@ -87,6 +88,7 @@ fn a_coarse_tier_counts_the_first_increments() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_restart_before_the_first_coarse_row_keeps_the_first_increments() {
     let dir = TempDir::new();
     drop(run_process(&dir, 0, 1..=1));

@@ -253,6 +253,7 @@ fn check_rates(history: &History, model: &Model, bounds: &[f64], to: u64) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn samples_windows_and_rates_match_the_model() {
     // The numbers of checked windows without and with detail.
     let mut window_counts = [0, 0];

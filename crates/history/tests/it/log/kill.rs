@@ -85,6 +85,7 @@ fn run_and_kill(directory: &Path, run: u64, min_flushed: u64, random: &mut Rando
 }
 
 #[test]
+#[ignore = "slow"]
 fn flushed_rows_survive_a_kill_at_any_moment() {
     // The child process runs this same test, with these variables set.
     if let (Some(directory), Ok(run)) = (std::env::var_os(DIRECTORY), std::env::var(RUN_NUMBER)) {

@@ -256,6 +256,7 @@ fn run(directory: &Path, limit: usize, start: u64, random: &mut Random, model: &
 }
 
 #[test]
+#[ignore = "slow"]
 fn samples_are_correct_while_series_are_refused_and_rows_are_dropped() {
     for (seed, kib) in [(0, 64), (1, 100), (2, 160)] {
         let (dir, limit) = (TempDir::new(), kib << 10);

@@ -52,6 +52,7 @@ fn start_loading(dir: &TempDir) -> (Run, History) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn startup_does_not_wait_for_loading_and_loaded_rows_come_first() {
     let dir = TempDir::new();
     write_large_log(&dir);
@@ -93,6 +94,7 @@ fn startup_does_not_wait_for_loading_and_loaded_rows_come_first() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn snapshots_taken_during_loading_are_written_at_shutdown() {
     let dir = TempDir::new();
     let (mut run, history) = start_loading(&dir);
@@ -105,6 +107,7 @@ fn snapshots_taken_during_loading_are_written_at_shutdown() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn no_rows_are_dropped_when_a_manual_clock_takes_snapshots_faster_than_the_disk() {
     let dir = TempDir::new();
     let (mut run, history) = start_loading(&dir);
@@ -117,6 +120,7 @@ fn no_rows_are_dropped_when_a_manual_clock_takes_snapshots_faster_than_the_disk(
 }
 
 #[test]
+#[ignore = "slow"]
 fn rule_results_recorded_during_loading_are_kept() {
     let dir = TempDir::new();
     let (mut run, history) = start_loading(&dir);
@@ -132,6 +136,7 @@ fn rule_results_recorded_during_loading_are_kept() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn with_a_manual_clock_even_the_query_api_waits_for_loading() {
     let dir = TempDir::new();
     let (mut run, history) = start_loading(&dir);

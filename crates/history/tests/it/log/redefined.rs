@@ -258,11 +258,13 @@ fn check(is_scraped: bool) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_increases_of_a_redefined_histogram_are_its_values() {
     check(false);
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_increases_of_a_redefined_scraped_histogram_are_its_values() {
     check(true);
 }

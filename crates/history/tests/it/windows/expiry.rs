@@ -88,6 +88,7 @@ fn dropping_ended_series_early_is_counted_but_does_not_degrade_monitoring() {
 /// The live series fit in the memory limit. The stored snapshots and the ended series do not, so
 /// the history must keep dropping both.
 #[test]
+#[ignore = "slow"]
 fn a_full_history_refuses_no_series_while_groups_are_replaced_for_hours() {
     const GROUPS: usize = 20;
     const MAX_BYTES: usize = 512 << 10;

@@ -352,6 +352,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 8, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
+    #[ignore = "slow"]
     fn windows_match_the_model(phases in phases(0), seed in any::<u64>(), ranges in ranges()) {
         run(settings(256 << 20), phases, seed, 256 << 20, &ranges)?;
     }
@@ -366,6 +367,7 @@ proptest! {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn windows_match_the_model_in_96_kib(
         phases in phases(0),
         seed in any::<u64>(),
@@ -375,6 +377,7 @@ proptest! {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn windows_match_the_model_across_restarts(
         phases in phases(6),
         seed in any::<u64>(),

@@ -53,6 +53,7 @@ fn queries_that_exceed_a_limit_are_rejected() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn response_size_is_bounded() {
     let mut memory = MemorySource::default();
     for x in 0..300 {

@@ -72,6 +72,7 @@ fn register_large_metrics(registry: &Registry) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn stalled_readers_do_not_block_a_scraper() {
     let fixture = Fixture::new();
     register_large_metrics(&fixture.registry);

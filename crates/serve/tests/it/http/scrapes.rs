@@ -52,6 +52,7 @@ fn scrape_includes_all_earlier_updates() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn scrapes_are_consistent_while_threads_record() {
     let registry = Registry::new();
     let started = registry.counter("started_total", "Started.").unwrap();

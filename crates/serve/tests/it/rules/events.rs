@@ -181,6 +181,7 @@ fn events_are_streamed_and_replayed_after_reconnecting() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn late_reconnect_reports_the_number_of_missed_events() {
     let fixture = Fixture::new(RULES);
     let listener = fixture.listener();

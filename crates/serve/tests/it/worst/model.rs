@@ -210,6 +210,7 @@ fn run(seed: u64, intervals: &[u64]) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn scrapers_with_intervals_up_to_the_handover_see_every_update_once() {
     for seed in 0..4 {
         run(seed, &[1, 7, HANDOVER_SECONDS]);

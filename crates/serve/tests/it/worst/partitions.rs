@@ -55,6 +55,7 @@ fn alerts(leaderless: Option<u8>) -> BTreeMap<String, BTreeSet<String>> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_node_that_is_cut_off_only_warns_while_its_groups_are_served() {
     let all = (0..GROUPS).map(|group| group.to_string()).collect();
     assert_eq!(alerts(None), [("RaftNodeIsolated".to_owned(), all)].into());

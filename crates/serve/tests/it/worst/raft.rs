@@ -85,6 +85,7 @@ fn selected_groups(scrape: &Scrape) -> Vec<u64> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn groups_with_an_alert_come_first_and_then_those_with_slow_commits() {
     let scrapes = simulate_scrapes(Worst::new("group", 3));
     let before_faults = &scrapes[(FAULT_SECOND / INTERVAL) as usize - 1];

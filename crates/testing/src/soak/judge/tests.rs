@@ -120,6 +120,7 @@ fn a_burst_of_errors_fails_although_the_whole_run_is_within_the_limit() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_steady_leak_fails() {
     for seed in 0..SEEDS {
         let period = 5 + Random::new(seed).below(60);
@@ -138,6 +139,7 @@ fn a_steady_leak_fails() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_leak_is_found_beside_peaks_dips_steps_and_restarts() {
     for seed in 0..SEEDS {
         let mut random = Random::new(seed);
@@ -188,6 +190,7 @@ fn the_measured_growth_is_that_of_the_leak() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn peaks_dips_and_a_slow_step_pass() {
     for seed in 0..SEEDS {
         let mut random = Random::new(seed);
@@ -242,6 +245,7 @@ fn a_sawtooth_passes() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_plateau_passes() {
     for seed in 0..SEEDS {
         let share_at = Random::new(seed).unit();

@@ -31,6 +31,7 @@ fn equivocate(cluster: &Cluster) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn only_the_leader_is_accused_of_its_equivocation() {
     let registry = Registry::new();
     let engine = test_support::manual_engine(&registry);

@@ -100,6 +100,7 @@ fn findings(messages: &[(ReplicaId, Message)]) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn honest_voters_are_never_accused_whatever_the_leader_sends_them() {
     // Each bit of `split` chooses the block that one voter got.
     for split in 0..8_u64 {

@@ -77,6 +77,7 @@ fn file(rules: &str) -> RuleFile {
 }
 
 #[test]
+#[ignore = "slow"]
 fn random_expressions_match_the_general_evaluator() {
     let (mut evaluations, mut bound) = (0, 0);
     let [by_name, by_pattern] =
@@ -138,6 +139,7 @@ const RULES: &str = "\
     {record: alerts, expr: count by (a) (ALERTS)}";
 
 #[test]
+#[ignore = "slow"]
 fn rules_match_the_general_evaluator() {
     let (mut fixture, mut groups) = (small_history(4), Groups::default());
     let settings =

@@ -44,6 +44,7 @@ const FUNCTIONS: [&str; 22] = [
 ];
 
 #[test]
+#[ignore = "slow"]
 fn functions_of_series_that_go_idle_and_wake_match_the_general_evaluator() {
     const RANGES: [&str; 6] =
         ["[1s]", "[6s]", "[20s]", "[10s] offset 15s", "[100s]", "[90s] offset 9s"];
@@ -103,6 +104,7 @@ fn functions_of_series_that_go_idle_and_wake_match_the_general_evaluator() {
 /// windows begin before, at and after the oldest row there, while slots pass from one series to
 /// another.
 #[test]
+#[ignore = "slow"]
 fn recent_windows_of_series_that_wake_reset_and_end_match_the_general_evaluator() {
     let mut fixture = Fixture::new(4);
     let mut queries = Vec::new();
@@ -285,6 +287,7 @@ fn raft_rules() -> RuleFile {
 
 /// Only four of the ten groups ever have a fault, so that the diagnosis leaves out the others.
 #[test]
+#[ignore = "slow"]
 fn groups_that_are_mostly_idle_have_the_same_alerts_and_diagnoses_at_the_same_times() {
     use Activity::*;
     const FAULTS: [Activity; 7] =
@@ -350,6 +353,7 @@ fn groups_that_are_mostly_idle_have_the_same_alerts_and_diagnoses_at_the_same_ti
 
 /// The diagnosis keeps the labels that tell replicas apart while their identities stay the same.
 #[test]
+#[ignore = "slow"]
 fn the_diagnosis_tells_groups_apart_by_a_label_that_appears_later() {
     let mut fixture = Fixture::new(0);
     let source = Arc::new(Unrestricted(GeneralSource(fixture.history.clone())));

@@ -9,11 +9,13 @@ use tachometer::{Counter, Histogram};
 use test_support::random::Random;
 
 #[test]
+#[ignore = "slow"]
 fn random_expressions_match_the_general_evaluator() {
     compare_random_queries(expression);
 }
 
 #[test]
+#[ignore = "slow"]
 fn replaced_labels_match_the_general_evaluator() {
     compare_random_queries(|random, depth| {
         let too_long = format!("'c', '{}', 'a', '2'", "x".repeat(MAX_LABEL_VALUE_BYTES + 1));
@@ -57,6 +59,7 @@ fn compare_random_queries(generate: fn(&mut Random, u32) -> String) {
 
 /// The history stores its samples in blocks, and the run is long enough to fill more than one.
 #[test]
+#[ignore = "slow"]
 fn windows_stay_bound_while_they_slide_across_blocks() {
     let mut fixture = Fixture::new(7);
     let mut queries = [

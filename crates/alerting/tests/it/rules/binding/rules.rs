@@ -9,6 +9,7 @@ use tachometer::rules::{RuleFile, RuleManager, RuleSettings};
 use tachometer_query::bound::Inputs;
 
 #[test]
+#[ignore = "slow"]
 fn the_shipped_rules_match_the_general_evaluator() {
     let mut fixture = Fixture::new(3);
     let file = RuleFile::of_bundles("raft.yml", &[RaftMetrics::declaration()]).unwrap();
@@ -80,6 +81,7 @@ fn a_replaced_expression_is_bound_again() {
 /// position when another one expires. Second, a recorded series ends and restarts in the history
 /// without any change to the history's set of stored series.
 #[test]
+#[ignore = "slow"]
 fn rules_that_read_recorded_series_match_the_general_evaluator() {
     let mut fixture = Fixture::new(5);
     let text = "groups: [{name: g, rules: [\

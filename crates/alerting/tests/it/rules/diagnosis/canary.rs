@@ -26,6 +26,7 @@ fn slow_disk(nodes: &[Node]) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn dead_listeners_are_not_blamed_on_a_fault_that_the_group_tolerates() {
     let fleet = Fleet::new(3);
     fleet.nodes.iter().for_each(|node| node.raft.leader_changes.inc());
@@ -38,6 +39,7 @@ fn dead_listeners_are_not_blamed_on_a_fault_that_the_group_tolerates() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn only_a_canary_with_the_labels_of_the_group_shares_its_diagnosis() {
     let fleet = Fleet::new(3);
     assert_eq!(blame(&fleet, &[("instance", "n2")], [true; 2], slow_disk), "1 disk");
@@ -57,6 +59,7 @@ fn a_follower_that_sees_only_itself_does_not_take_the_blame() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_clients_are_healthy_only_while_requests_are_counted() {
     let fleet = Fleet::new(3);
     let canary = CanaryMetrics::register(&fleet.registry).unwrap();

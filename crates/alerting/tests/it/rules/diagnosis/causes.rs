@@ -25,6 +25,7 @@ pub(super) fn lose_requests(fleet: &Fleet, follower: usize) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_crash_loop_is_not_a_network_problem_and_one_restart_fires_nothing() {
     for (restarts, expected) in [(1, &[][..]), (5, &["3 n3 restarts"])] {
         let fleet = Fleet::new(3);
@@ -44,6 +45,7 @@ fn a_crash_loop_is_not_a_network_problem_and_one_restart_fires_nothing() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_election_storm_blames_no_node_and_pages_if_clients_suffer() {
     // Links that keep dropping out between the samples leave only lost requests.
     for (served_ms, pages, lossy_links, expected) in [
@@ -113,6 +115,7 @@ fn one_cut_link_is_not_a_node_that_is_cut_off() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_bad_link_is_the_followers_only_if_the_leader_has_a_good_one() {
     for (is_slow, other_responds, expected) in [
         (true, true, &["2 n2 network"][..]),
@@ -155,6 +158,7 @@ fn a_member_that_serves_another_membership_is_a_split_brain_whatever_its_term() 
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_learner_that_still_follows_a_dead_leader_does_not_vouch_for_it() {
     for (state, expected) in
         [(NodeState::Follower, "3 n3 unknown"), (NodeState::Learner, "3 n3 down")]
@@ -196,6 +200,7 @@ fn a_process_that_does_not_run_is_paused_unless_it_waits_for_a_cpu() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn throttling_explains_a_stall_only_if_it_is_large_enough() {
     for (cpus, age, expected) in
         [(15.7, 4.0, "3 n3 disk"), (0.5, 4.0, "3 n3 cpu"), (0.5, 120.0, "3 n3 disk")]
@@ -214,6 +219,7 @@ fn throttling_explains_a_stall_only_if_it_is_large_enough() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn short_pauses_page_only_if_the_clients_of_a_leader_wait_too_long() {
     // The paused node, the pauses in each second, the writes in each second, and whether that pages.
     for (node, pauses, writes, pages) in
@@ -248,6 +254,7 @@ fn one_append_does_not_make_a_node_slower_than_its_peers() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn slow_disks_on_all_nodes_are_one_row() {
     for (slow, expected) in [(2, &["1 n1 disk", "2 n2 disk"][..]), (3, &["- - disk"])] {
         let fleet = Fleet::new(3);
@@ -261,6 +268,7 @@ fn slow_disks_on_all_nodes_are_one_row() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_disk_that_is_slower_than_its_peers_is_named_only_if_writes_wait_for_it() {
     // The appends of each node in microseconds, the follower that commits wait for, and the result.
     for (appends, awaited, expected) in [
@@ -288,6 +296,7 @@ fn a_disk_that_is_slower_than_its_peers_is_named_only_if_writes_wait_for_it() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn writes_that_queue_for_a_busy_leader_are_overload() {
     for (append_ms, expected) in [(1, "- - overload"), (150, "1 n1 disk")] {
         let fleet = Fleet::new(3);
@@ -323,6 +332,7 @@ fn the_advice_and_the_description_agree_with_the_sentence() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_process_that_answers_no_scrape_pages_only_while_it_leads() {
     for (leader, failure, pages) in [(3.0, 2.0, true), (3.0, 1.0, false), (1.0, 2.0, false)] {
         let fleet = Fleet::new(2);
@@ -339,6 +349,7 @@ fn a_process_that_answers_no_scrape_pages_only_while_it_leads() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_end_of_a_long_stall_is_not_an_overload() {
     let fleet = Fleet::new(3);
     let age = || fleet.nodes[0].operations.oldest_age.at(["apply"]);

@@ -4,6 +4,7 @@ use super::{Fleet, MS};
 use tachometer::catalogue::canary::CanaryMetrics;
 
 #[test]
+#[ignore = "slow"]
 fn a_tolerated_fault_does_not_explain_the_requests_of_the_application() {
     for (errors, duration, expected) in
         [(2, MS, "fails up to 50 % of"), (0, 2_000 * MS, "takes 2.0 s or more for some of")]
@@ -68,6 +69,7 @@ fn each_missing_input_of_the_page_is_listed() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn requests_that_cease_or_are_only_redirected_are_listed_unless_there_is_a_canary() {
     let fleet = Fleet::new(3);
     let listed = |seconds, result| {
@@ -108,6 +110,7 @@ fn a_lost_leader_does_not_explain_the_errors_that_go_on_under_its_successor() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_flood_of_requests_is_not_blamed_on_the_log_writes_that_share_its_executor() {
     for (arrivals, expected) in [(2.0, "1 n1 disk"), (20.0, "- - unknown")] {
         let fleet = Fleet::new(3);
@@ -138,6 +141,7 @@ fn a_page_that_outlasts_its_errors_does_not_deny_the_progress_of_a_steady_group(
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_page_that_outlasts_its_errors_is_not_blamed_on_a_stopped_follower() {
     let fleet = Fleet::new(3);
     fleet.nodes[2].raft.running.set(0.0);

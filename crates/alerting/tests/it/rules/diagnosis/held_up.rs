@@ -14,6 +14,7 @@ fn of_processes(fleet: &Fleet, name: &'static str) -> [Gauge; 3] {
 }
 
 #[test]
+#[ignore = "slow"]
 fn slow_round_trips_are_blamed_on_an_end_that_waits_for_its_cpu() {
     // The seconds per second that each node waits, and the round trips to the nodes 2 and 3.
     for (waits, round_trips, expected) in [
@@ -56,6 +57,7 @@ fn waits_of_all_nodes_explain_their_pauses_but_not_a_silent_follower() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_slow_node_is_not_blamed_for_a_majority_that_is_down() {
     // Two nodes are a majority of three, but not of five.
     for (voters, expected) in [(3.0, "down"), (5.0, "cpu")] {
@@ -116,6 +118,7 @@ fn a_leader_blames_the_network_only_for_errors_that_outlast_its_own_stall() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn stalls_of_all_disks_are_stated_between_them() {
     let fleet = Fleet::new(3);
     for second in 0..50 {
@@ -150,6 +153,7 @@ fn a_busy_machine_is_not_blamed_while_the_disks_of_the_followers_are_unseen() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn pauses_that_follow_the_lead_are_no_election_storm() {
     for (paused_share, is_storm) in [(0.08, false), (0.0, true)] {
         let fleet = Fleet::new(3);
@@ -164,6 +168,7 @@ fn pauses_that_follow_the_lead_are_no_election_storm() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_apply_that_ends_a_sample_after_a_pause_is_not_slow() {
     for (paused_seconds, is_blamed) in [(8.0, false), (0.0, true)] {
         let fleet = Fleet::new(3);

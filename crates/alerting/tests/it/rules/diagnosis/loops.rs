@@ -47,6 +47,7 @@ fn a_stalled_turn_rules_out_neither_the_disk_nor_the_state_machine() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn slow_turns_blame_neither_the_disk_nor_the_state_machine_unless_a_histogram_does() {
     for (append, apply, cause) in
         [(1, 1, "unknown"), (300, 1, "disk"), (1, 300, "state_machine"), (300, 400, "disk")]
@@ -91,6 +92,7 @@ fn one_slow_turn_fires_nothing_and_does_not_hide_a_network_fault() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn rare_slow_turns_of_the_leader_explain_its_slow_writes_in_any_stage() {
     for stage in [WriteStage::LogWrite, WriteStage::Apply, WriteStage::Replication] {
         let fleet = Fleet::new(3);

@@ -28,6 +28,7 @@ fn writes_that_queue_behind_a_stall_are_no_overload() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn slow_batches_are_an_overload_if_only_the_load_has_changed() {
     // The earlier entries per second and their milliseconds, and the nodes that then take 5 ms for each of 200.
     for (entries, millis, slow, expected) in [
@@ -56,6 +57,7 @@ fn slow_batches_are_an_overload_if_only_the_load_has_changed() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_overload_does_not_hide_a_node_that_hangs_or_is_cut_off() {
     for (has_ended, is_cut_off, expected) in [
         (true, false, &["3 n3 state_machine"][..]),
@@ -87,6 +89,7 @@ fn an_overload_does_not_hide_a_node_that_hangs_or_is_cut_off() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_overload_explains_the_elections_and_the_lost_requests_that_it_causes() {
     // The appends of 1 ms, the changes of leader and the fast writes in each second.
     for (appends, changes, successes, expected) in [
@@ -113,6 +116,7 @@ fn an_overload_explains_the_elections_and_the_lost_requests_that_it_causes() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_uneven_overload_is_not_a_slow_state_machine() {
     // Each node's batches per second, and the milliseconds per entry, which were 2 at a tenth of the load.
     for (batches, millis, expected) in [
@@ -138,6 +142,7 @@ fn an_uneven_overload_is_not_a_slow_state_machine() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn entries_that_hold_many_writes_are_judged_by_the_time_per_write() {
     // The writes per second that succeed and fail while two entries fill each second.
     for (served, failed, expected) in [

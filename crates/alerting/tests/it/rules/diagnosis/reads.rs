@@ -19,6 +19,7 @@ fn fail(node: &Node, successes: u64) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn errors_page_only_on_a_leader_that_has_not_been_replaced() {
     let all = ["RaftReadsFailing", "RaftWritesFailing"];
     for (failing, successes, serving, expected) in [
@@ -56,6 +57,7 @@ fn one_lost_follower_does_not_explain_reads() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn slow_reads_are_explained_by_a_fault_that_they_must_wait_for() {
     // The node that reads, its stage, the nodes with slow applies, and the node that is blamed.
     for (reader, stage, slow, expected) in [

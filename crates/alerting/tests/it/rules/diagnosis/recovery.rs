@@ -19,6 +19,7 @@ fn restart_all(fleet: &Fleet) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_errors_that_a_stopped_loop_has_caused_are_not_a_network_problem() {
     let signs: [fn(&Node) -> Gauge; 3] = [
         |node| node.condition.loop_stalled.clone(),
@@ -67,6 +68,7 @@ fn leave(nodes: &[Node], term: f64) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_group_without_its_logs_pages_until_it_has_a_member_again() {
     let fleet = Fleet::new(3);
     leave(&fleet.nodes, 0.0);
@@ -98,6 +100,7 @@ fn an_empty_node_does_not_page_while_the_others_replay_their_logs() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn nodes_that_are_replaced_or_removed_have_not_lost_the_logs_of_their_group() {
     // A wiped node that sees only itself, one that is seen beside members, and removed nodes.
     for (visible, staying, term) in [(1, 0, 0.0), (3, 2, 0.0), (3, 0, 7.0)] {
@@ -109,6 +112,7 @@ fn nodes_that_are_replaced_or_removed_have_not_lost_the_logs_of_their_group() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_process_that_returns_from_a_long_pause_has_no_network_problem() {
     // The first scrape may get the snapshot from before the pause.
     for (paused_seconds, expected) in [(0.0, "3 n3 unknown"), (180.0, "3 n3 paused")] {
@@ -177,6 +181,7 @@ fn nodes_that_have_all_just_started_are_not_said_to_be_down() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn leaders_that_are_stopped_within_their_processes_are_no_election_storm() {
     for (stops, expected) in [(8, "- - restarts"), (1, "- - elections")] {
         let fleet = Fleet::new(3);

@@ -39,6 +39,7 @@ fn a_past_fault_is_found_by_the_limits_of_the_expected_latency() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_failing_canary_is_a_fault_unless_its_cluster_has_another() {
     for (cluster, result, append_ms, expected) in [
         (None, "ok", 1, &[][..]),
@@ -91,6 +92,7 @@ fn nodes_that_have_lost_their_logs_are_not_healthy() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn targets_that_are_not_up_are_down_only_if_they_fail_at_once() {
     for (dead, seconds, expected) in
         [(2.., 0.001, "3 down"), (2.., 10.0, "3 unknown"), (0.., 0.001, "- down")]

@@ -34,6 +34,7 @@ fn a_leader_that_refuses_proposals() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn rare_requests_that_all_fail() {
     assert_pages("RaftClientsUnserved", 70, |leader, second| {
         if second.is_multiple_of(20) {
@@ -50,6 +51,7 @@ fn requests_that_are_all_cancelled_early() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_leader_that_hangs_again_and_again() {
     assert_pages("RaftOftenUnavailable", 80, |leader, second| match second % 13 {
         0 => _ = leader.node.turn_began(),

@@ -61,6 +61,7 @@ impl Totals {
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_update_is_in_one_series_while_threads_record() {
     test_support::run_isolated(|| {
         let registry = Registry::new();

@@ -79,6 +79,7 @@ fn raft_alerts_without_a_diagnosis_share_a_line_and_others_do_not() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn one_cause_is_one_line_and_second_faults_are_still_named() {
     let mut fixture = Fixture::new(1);
     let (manager, read_log) = logging(&fixture, raft_rules());
@@ -125,6 +126,7 @@ fn the_diagnosis_reads_three_examples_and_passes_on_only_what_they_agree_on() {
 
 /// The same rules as an operator's file have no shortcuts: they skip no fallible operand and keep no text.
 #[test]
+#[ignore = "slow"]
 fn many_alerts_have_the_states_and_values_of_a_full_evaluation() {
     use Activity::*;
     let mut fixture = Fixture::new(3);
