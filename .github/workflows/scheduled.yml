@@ -18,6 +18,7 @@ jobs:
         include:
           - { name: fuzzing, step: fuzz }
           - { name: drills, step: drills, minutes: 180 }
+          - { name: demonstrations, step: demonstrations }
           - { name: simulation, step: simulation, minutes: 360 }
           - { name: sanitizer, step: longer }
     runs-on: ubuntu-24.04
