@@ -273,7 +273,10 @@ bundle! {
         /// Index of the last entry that a quorum has acknowledged to this leader.
         pub last_quorum_acked_index: Gauge = "last_quorum_acked_index"
             => asks("How far is the quorum behind the leader's log?"), titled("Logged, not acknowledged by a quorum"), combined(Sum),
-               plots("raft_last_log_index - raft_last_quorum_acked_index", "");
+               // Only a leader has in-sync replicas or an acknowledged index. The remainder of `Worst`
+               // is excluded, because it also sums the logs of the groups that the node follows.
+               plots("raft_last_log_index{remainder=\"\"} - raft_last_quorum_acked_index \
+                      and (raft_isr_size > 0 or raft_last_quorum_acked_index > 0)", "");
         /// Index of the last entry in the newest snapshot.
         pub snapshot_index: Gauge = "snapshot_index"
             => asks("How much would have to be replayed after a restart?"), titled("Entries since the snapshot"), combined(Sum),
@@ -310,6 +313,7 @@ bundle! {
         pub follower_last_heartbeat: Family<Gauge, 1> =
             "follower_last_heartbeat_timestamp_seconds", unit(Unit::Seconds), keys(["follower"])
             => asks("How long has a follower been silent?"), titled("Time since the last response"),
+               plots(FOLLOWER_SILENCE, ""),
                // The `offset` clause excludes a leader that was elected in the last 8 s.
                alert(Alert::when_beyond(
                        "RaftFollowerSilent",

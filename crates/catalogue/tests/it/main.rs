@@ -12,6 +12,7 @@ mod giving_way;
 mod handles;
 mod inventory;
 mod paging;
+mod panels;
 mod prefixes;
 mod roles;
 mod units;

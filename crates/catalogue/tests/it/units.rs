@@ -60,6 +60,9 @@ impl<'a> Units<'a> {
         let check_query = |text: String| {
             let query = Query::parse(&text).map_err(|error| format!("{text}: {error}"))?;
             self.check_usage(query.root()).map_err(|reason| format!("{text}: {reason}"))?;
+            if is_unix_time(query.root()) {
+                return Err(format!("{text} is a Unix time, which a panel shows as a duration"));
+            }
             let dimension =
                 self.dimension(query.root()).map_err(|reason| format!("{text}: {reason}"))?;
             let mut dimension = dimension.unwrap_or(RATIO);
@@ -234,6 +237,25 @@ fn name_of(selector: &Selector) -> &str {
     selector.matchers.first().filter(|_| selector.is_named).map_or("", |name| name.value())
 }
 
+/// Whether an expression is a point in time, as opposed to the difference between two of them.
+fn is_unix_time(expression: &Node) -> bool {
+    match expression.unwrap_parens() {
+        Node::Selector(selector) => {
+            let name = name_of(selector);
+            name.ends_with("timestamp_seconds") || ALWAYS_SET_TIMESTAMPS.contains(&name)
+        }
+        Node::Aggregate(inner) => {
+            ["min", "max", "avg", "sum"].contains(&inner.op.name()) && is_unix_time(&inner.inner)
+        }
+        Node::Binary(binary) => match binary.op {
+            Op::Sub => is_unix_time(&binary.lhs) && !is_unix_time(&binary.rhs),
+            Op::Add | Op::Or => is_unix_time(&binary.lhs) || is_unix_time(&binary.rhs),
+            _ => is_unix_time(&binary.lhs),
+        },
+        other => is_call_of("time", other) || is_call_of("timestamp", other),
+    }
+}
+
 fn is_call_of(function: &str, expression: &Node) -> bool {
     matches!(expression, Node::Call(name, ..) if name == function)
 }
@@ -301,6 +323,7 @@ fn a_query_with_the_wrong_unit_is_detected() {
             PanelUnit::Seconds,
             "since 1970",
         ),
+        ("max(process_start_time_seconds > 0)", PanelUnit::Seconds, "is a Unix time"),
         ("unknown_metric", PanelUnit::Number, "undeclared metric"),
     ] {
         let reported = problems_of(expression, unit);
