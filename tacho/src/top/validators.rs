@@ -14,11 +14,24 @@ use super::names::LabelRoles;
 /// A process with this metric has validators.
 pub(super) const STATE: &str = "hotstuff_validator_state";
 
+/// Each node, with its own ID in the label `validator`. On Kubernetes, that ID is in `exported_node`.
+const NODES: &str = r#"label_replace(label_replace(raft_node_info == 1, "validator", "$1", "node", "(.+)"), "validator", "$1", "exported_node", "(.+)")"#;
+
 #[derive(Clone, Debug)]
 pub struct Validator {
     name: String,
     /// Its state, its missed proposals, its missed votes and its power, which is the order of sorting.
     facts: [f64; 4],
+}
+
+/// Returns a query for the states that peers report, and for "stopped" if all of a validator's own
+/// nodes say so. Its peers need some views to miss it.
+fn states(chain: &str) -> String {
+    format!(
+        "min by (validator, {chain}) ({NODES} * ignoring (validator, node, exported_node) group_left () \
+         max without (node) (hotstuff_own_state)) == {} and on (validator, {chain}) {STATE} or {STATE}",
+        Conduct::Stopped.value()
+    )
 }
 
 /// Returns one query for all facts, with the misses in `range`. Each is the worst that a node reports.
@@ -30,7 +43,8 @@ pub(super) fn query(roles: &LabelRoles, range: Duration) -> String {
             range.as_secs().max(1)
         )
     };
-    let facts = [STATE, &missed("proposals"), &missed("votes"), "hotstuff_validator_power_ratio"];
+    let power = "hotstuff_validator_power_ratio".to_owned();
+    let facts = [states(&chain), missed("proposals"), missed("votes"), power];
     let facts = facts.iter().enumerate().map(|(index, fact)| {
         format!(r#"label_replace(max by (validator, {chain}) ({fact}), "fact", "{index}", "", "")"#)
     });
@@ -92,8 +106,12 @@ mod tests {
             let labels = [(METRIC_NAME, STATE), ("validator", "a"), (label, value)];
             source = source.with(&labels, &[(0, state)]);
         }
+        names_and_states(roles, &source)
+    }
+
+    fn names_and_states(roles: &LabelRoles, source: &MemorySource) -> Vec<(String, f64)> {
         let query = Query::parse(&query(roles, Duration::from_secs(60))).unwrap();
-        let answer = query.instant(&source, 0, &Settings::default()).unwrap();
+        let answer = query.instant(source, 0, &Settings::default()).unwrap();
         let Answer::Vector(samples) = answer else { panic!("{answer:?}") };
         worst_first(roles, &samples).into_iter().map(|it| (it.name, it.facts[0])).collect()
     }
@@ -107,5 +125,36 @@ mod tests {
         assert_eq!(table(&LabelRoles::default(), "site"), [("a".to_owned(), 1.0)]);
         let given = serde_json::from_str(r#"{"clusters": ["site"], "groups": ["site"]}"#).unwrap();
         assert_eq!(table(&given, "site"), apart);
+    }
+
+    #[test]
+    fn a_validator_is_stopped_if_all_of_its_own_nodes_are() {
+        let (active, stopped) = (Conduct::Active.value(), Conduct::Stopped.value());
+        // Validator `a` has moved to another instance, and `observer` is not in the set.
+        let nodes = [
+            ("1", "a", stopped),
+            ("2", "a", active),
+            ("3", "b", stopped),
+            ("4", "observer", stopped),
+        ];
+        for id_label in ["node", "exported_node"] {
+            let mut source = MemorySource::default();
+            for name in ["a", "b"] {
+                let labels = [(METRIC_NAME, STATE), ("instance", "2"), ("validator", name)];
+                source = source.with(&labels, &[(0, active)]);
+            }
+            for (instance, name, state) in nodes {
+                let mut target = vec![("instance", instance)];
+                if id_label == "exported_node" {
+                    target.push(("node", "machine"));
+                }
+                let info = [&target[..], &[(METRIC_NAME, "raft_node_info"), (id_label, name)]];
+                source = source.with(&info.concat(), &[(0, 1.0)]);
+                let own = [&target[..], &[(METRIC_NAME, "hotstuff_own_state")]];
+                source = source.with(&own.concat(), &[(0, state)]);
+            }
+            let expected = [("b".to_owned(), stopped), ("a".to_owned(), active)];
+            assert_eq!(names_and_states(&LabelRoles::default(), &source), expected, "{id_label}");
+        }
     }
 }

@@ -10,23 +10,35 @@ import { state } from "./state.js";
 
 /** @typedef {{ name: string, chain: string, facts: Record<string, number> }} Validator */
 
+/** The metric whose panel has the names of the states. */
+export const VALIDATOR_STATE = "hotstuff_validator_state";
+/** The value of `hotstuff_own_state` on a node that has stopped. */
+const STOPPED = 6;
+/** Each node, with its own ID in the label `validator`. On Kubernetes, that ID is in `exported_node`. */
+const NODES = 'label_replace(label_replace(raft_node_info == 1, "validator", "$1", "node", "(.+)"), "validator", "$1", "exported_node", "(.+)")';
+
+const identity = () => ["validator", ...labelRoles.groups].join(", ");
+
+/** The states that peers report, and "stopped" for a validator whose nodes all say so. Peers need some views to miss it. */
+function statesQuery() {
+  const own = `${NODES} * ignoring (validator, node, exported_node) group_left () max without (node) (hotstuff_own_state)`;
+  return `min by (${identity()}) (${own}) == ${STOPPED} and on (${identity()}) ${VALIDATOR_STATE} or ${VALIDATOR_STATE}`;
+}
+
 /** The columns, in the order in which they rank the validators. */
-const FACTS = {
-  state: "hotstuff_validator_state",
+const factQueries = () => ({
+  state: statesQuery(),
   proposals: "round(increase(hotstuff_validator_missed_proposals_total[5m]))",
   votes: "round(increase(hotstuff_validator_missed_votes_total[5m]))",
   power: "hotstuff_validator_power_ratio",
-};
+});
 /** Each fact is the worst that any node reports. */
-const factsQuery = () => Object.entries(FACTS)
-  .map(([name, text]) => `label_replace(max by (validator, ${labelRoles.groups.join(", ")}) (${text}), "fact", "${name}", "", "")`).join(" or ");
+const factsQuery = () => Object.entries(factQueries())
+  .map(([name, text]) => `label_replace(max by (${identity()}) (${text}), "fact", "${name}", "", "")`).join(" or ");
 const HEADINGS = [
   ["Validator"], ["State"], ["Power", "Its share of the voting power"], ["Missed proposals", "In 5 minutes"],
   ["Missed votes", "In 5 minutes, of those that a visible node would have received"],
 ];
-
-/** The metric whose panel has the names of the states. */
-export const VALIDATOR_STATE = FACTS.state;
 
 /** @param {{ metric: Record<string, string>, value: [number, string] }[]} result */
 function worstFirst(result) {
@@ -39,9 +51,10 @@ function worstFirst(result) {
     validator.facts[metric.fact] = Number(value[1]);
     all.set(key, validator);
   }
+  const columns = Object.keys(factQueries());
   // One that has left the set has misses, but no state.
   return [...all.values()].filter(({ facts }) => "state" in facts).sort((a, b) => {
-    return Object.keys(FACTS).map((fact) => (b.facts[fact] ?? 0) - (a.facts[fact] ?? 0)).find(Boolean) ?? a.name.localeCompare(b.name);
+    return columns.map((fact) => (b.facts[fact] ?? 0) - (a.facts[fact] ?? 0)).find(Boolean) ?? a.name.localeCompare(b.name);
   });
 }
 

@@ -19,6 +19,7 @@ mod sentences;
 mod service;
 mod slowest;
 mod timeline;
+mod validators;
 
 use std::path::PathBuf;
 use std::time::Duration;
