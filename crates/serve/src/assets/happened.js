@@ -1,7 +1,7 @@
 // What happened: which alerts fired from when to when, where a process began anew, and which version runs since then.
 
 import { clock, counted, lasting, usualSeverity } from "./format.js";
-import { PEERS, REPORTERS, nodesOf } from "./nodes.js";
+import { PEERS, REPORTERS, groupLabels, groupName, nodesOf } from "./nodes.js";
 
 /** Metrics that tell a version, in the conventions of Prometheus and OpenTelemetry, and the label that has it. */
 const VERSIONS = [
@@ -12,6 +12,8 @@ const VERSIONS = [
 const TOGETHER = 60;
 /** If more nodes than this report an alert, they are counted instead of named. */
 const NAMED_REPORTERS = 3;
+/** An alert of more groups than this names none. The query reads only one more, so its result stays small with thousands. */
+const NAMED_GROUPS = 3;
 
 /** The states of a lane, from the least severe. An alert of any other severity is a warning, as it is for health. */
 const STATES = [[1, "info"], [2, "warning"], [3, "critical"]];
@@ -33,13 +35,14 @@ export function happened(names) {
   // A counter of snapshots begins anew with its process; others say when they were started.
   const started = "-max by (instance) (tachometer_generations_total) or max by (instance) (process_start_time_seconds)";
   const fired = 'ALERTS{alertstate="firing"}';
-  const by = ["alertname", "severity", "instance", ...REPORTERS, ...PEERS].join(", ");
+  const by = ["alertname", "severity", "instance", ...REPORTERS, ...PEERS];
+  // One that was shorter than a step fired, too.
+  const ofGroups = `max by (${[...by, ...groupLabels()].join(", ")}) (${fired} or max_over_time(${fired}[$step]))`;
   return {
     metric: "ALERTS", title: "Event log", question: "Which alerts fired, and when did a process restart or change its version?",
     kind: "timeline", unit: "number", thresholds: [], states: STATES, histogram: null, gutter: 190,
     isQuiet: true, isUnranked: true, points: 2880, tell, lanes,
-    // One that was shorter than a step fired, too.
-    targets: [{ expression: `max by (${by}) (${fired} or max_over_time(${fired}[$step]))`, legend: "{{alertname}}" }],
+    targets: [{ expression: `topk by (${by.join(", ")}) (${NAMED_GROUPS + 1}, ${ofGroups})`, legend: "{{alertname}}" }],
     companions: { numbers: [], changes: [{ title: "started", expression: started }, ...versions(names)] },
   };
 }
@@ -105,9 +108,15 @@ function changes(times, { title, label, rows }) {
   return found;
 }
 
-/** Names the nodes that raised an alert about a peer between two columns. */
-function reportedBy(parts, from, to) {
-  const active = parts.filter(({ values }) => values.slice(from, to + 1).some((value) => value !== null));
+/** Names the groups of some alerts. */
+function inGroups(active) {
+  const names = [...new Set(active.map(({ labels }) => groupName(labels)))].filter(Boolean).sort();
+  if (names.length > NAMED_GROUPS) return ` · in more than ${NAMED_GROUPS} groups`;
+  return names.length ? ` · in ${names.join("; ")}` : "";
+}
+
+/** Names the nodes that raised some alerts about a peer. */
+function reportedBy(active) {
   const nodes = active.map(({ labels }) => nodesOf(labels)).filter(({ reporter, peer }) => reporter && peer);
   const names = [...new Set(nodes.map(({ reporter }) => reporter))].sort();
   return names.length ? ` · reported by ${names.length > NAMED_REPORTERS ? counted(names.length, "peer") : names.join(", ")}` : "";
@@ -129,7 +138,9 @@ function spells({ labels, values, parts }, { times, step }) {
       const span = from === 0 ? "" : `, ${lasting(times[to] - times[from])}`;
       text = from === to ? `${name} fired for ${lasting(step)} at most` : `${name} fired until ${clock(times[to])}${span}`;
     }
-    return { time: times[from], isBar: true, node: subject(labels), severity: labels.severity, text: text + reportedBy(parts, from, to) };
+    const active = parts.filter((part) => part.values.slice(from, to + 1).some((value) => value !== null));
+    text += inGroups(active) + reportedBy(active);
+    return { time: times[from], isBar: true, node: subject(labels), severity: labels.severity, text };
   });
 }
 

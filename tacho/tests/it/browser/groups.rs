@@ -86,8 +86,11 @@ fn a_stopped_node_of_1000_groups_is_named_on_the_first_screen_within_15_seconds(
     let events = "return [...document.querySelectorAll('#happened .events li')].map((row) => \
                   [...row.children].slice(1).map((cell) => cell.textContent)).sort()";
     let expected = json!([
-        ["node 3", "RaftFollowerLag started firing · reported by node 1"],
-        ["node 3", "RaftFollowerSilent started firing · reported by node 1"],
+        ["node 3", "RaftFollowerLag started firing · in more than 3 groups · reported by node 1"],
+        [
+            "node 3",
+            "RaftFollowerSilent started firing · in more than 3 groups · reported by node 1"
+        ],
     ]);
     browser.wait("the event log", |browser| (browser.run(events) == expected).then_some(()));
 

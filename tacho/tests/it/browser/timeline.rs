@@ -9,11 +9,12 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use serde_json::Value;
 use tachometer::query::Settings;
 use tachometer::rules::{RuleFile, RuleManager};
-use tachometer::{Engine, Gauge, History, Listener, ManualClock, Registry};
+use tachometer::{Engine, Family, Gauge, History, Listener, ManualClock, Registry};
 
 use crate::browser::driver::Browser;
 use crate::browser::history::StopOnDrop;
 use crate::browser::{pixels, save_screenshot, wait_for_state};
+use crate::common::broker::Process;
 
 const RULES: &str = "groups: [{name: g, rules: [{alert: QueueLong, expr: queue > 5, labels: {severity: critical}}, \
                      {alert: QueueVeryLong, expr: queue > 50}]}]";
@@ -146,5 +147,32 @@ fn past_alerts_and_restarts_appear_on_the_timeline() {
         assert_eq!(browser.run("return document.getElementById('asof').hidden"), false);
         save_screenshot(&browser, "happened-restart.png");
         drop(stop_guard);
+    });
+}
+
+#[test]
+#[ignore = "needs Chromium"]
+fn an_event_names_its_groups_unless_they_are_many() {
+    let registry = Registry::new();
+    let queues = registry.metric("queue", "Orders that wait.").family(["shard", "partition"]);
+    let queues: Family<Gauge, 2> = queues.expect("a family");
+    let rules = RuleFile::parse("rules.yml", RULES).expect("rules");
+    let mut process = Process::start(&registry, rules, false);
+    for (partition, length) in [("0", 7.0), ("1", 60.0), ("2", 7.0), ("3", 60.0), ("4", 7.0)] {
+        queues.at(["a", partition]).set(length);
+    }
+    for _ in 0..10 {
+        process.advance(1);
+    }
+    let browser = Browser::start(1440, 900);
+    browser.go(&process.url());
+    let expected = [
+        "QueueLong started firing · in more than 3 groups",
+        "QueueVeryLong started firing · in shard=a, partition=1; shard=a, partition=3",
+    ];
+    browser.wait("the groups of both events", |browser| {
+        let mut texts = Vec::from_iter(listed_events(browser).into_iter().map(|(_, text)| text));
+        texts.sort();
+        (texts == expected).then_some(())
     });
 }
