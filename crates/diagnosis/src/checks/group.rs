@@ -522,9 +522,11 @@ impl<'a> GroupFindings<'a> {
     /// The leader's series may then still describe the time when `replica` was down.
     fn has_just_started(&self, replica: &Replica, leader: &Replica) -> bool {
         let uptime = self.evidence.process_of(replica).and_then(|process| process.uptime);
+        // The leader's errors are those since its previous sample, one interval earlier.
+        let shortly = LONG_ABSENCE + self.evidence.interval.seconds;
         replica.has_started_late
             || uptime.is_some_and(|uptime| {
-                uptime > -SILENCE && self.time_into(leader, replica, uptime) < LONG_ABSENCE
+                uptime > -SILENCE && self.time_into(leader, replica, uptime) < shortly
             })
     }
 

@@ -40,6 +40,22 @@ fn the_errors_that_a_stopped_loop_has_caused_are_not_a_network_problem() {
     }
 }
 
+/// The leader's errors are those since an earlier sample, which may be from before the node was ready.
+#[test]
+fn the_errors_from_before_a_node_was_ready_are_not_a_network_problem() {
+    let fleet = Fleet::new(3);
+    let requests = fleet.followers[1].requests(Rpc::AppendEntries);
+    let fail = || (0..10).for_each(|_| requests.failed(RpcError::Timeout));
+    fleet.run(30, [true, false], |_| fail());
+    fleet.about_n3("process_start_time_seconds", &[]).set(fleet.unix_seconds());
+    fleet.run(9, [true, false], |_| fail());
+    fleet.run(2, [true; 2], |_| requests.ok.add(10));
+    assert_eq!(fleet.diagnoses(), ["3 n3 down"]);
+
+    fleet.run(10, [true; 2], |_| lose_requests(&fleet, 1));
+    assert_eq!(fleet.diagnoses(), ["3 n3 network"]);
+}
+
 #[test]
 fn a_group_that_was_idle_had_no_stopped_loop() {
     for (silence_of_n3, expected) in [(60.0, "3 n3 network"), (70.0, "3 n3 unknown")] {
