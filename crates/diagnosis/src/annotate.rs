@@ -8,6 +8,7 @@ use crate::checks::{canary, node, shared_series};
 use crate::evidence::{Evidence, Process};
 use crate::finding::cause::{DISK, FaultCause, STATE_MACHINE, UNKNOWN};
 use crate::finding::fault::Strength;
+use crate::finding::unknown::UnknownCauses;
 use crate::finding::{Finding, Node, Subject, merge};
 use crate::reader::Reader;
 use crate::{description, roster};
@@ -260,6 +261,11 @@ fn diagnose(evidence: &Evidence, alerts: &[&Labels]) -> HashMap<Labels, Finding>
     let of_groups = of_groups.chain(chains.values().flatten().flat_map(ChainFindings::all));
     let mut all = of_groups.chain(explained.iter().map(|(_, finding)| finding)).chain(&own);
     let shown = merge(evidence, &mut all);
+    let group_of = |alert| evidence.replica_of(alert).map(|replica| replica.group);
+    let mut unknown = UnknownCauses::default();
+    for (alert, finding) in explained.iter().filter(|(_, finding)| finding.cause == UNKNOWN) {
+        unknown.add(group_of(alert), finding);
+    }
     let mut second = HashMap::new();
     let merged = explained.iter().map(|(alert, finding)| {
         // An alert about a peer can keep firing after its own group has stopped showing why. If
@@ -274,6 +280,9 @@ fn diagnose(evidence: &Evidence, alerts: &[&Labels]) -> HashMap<Labels, Finding>
         };
         if merged.cause != finding.cause && is_of_storage(merged) && is_of_storage(finding) {
             merged = *second.entry(finding.subject()).or_insert(finding);
+        }
+        if merged.cause == UNKNOWN {
+            merged = unknown.shown(group_of(alert), merged);
         }
         (*alert, finding, merged)
     });

@@ -10,6 +10,7 @@ use crate::evidence::{Evidence, Replica};
 use crate::finding::cause::UNKNOWN;
 use crate::finding::facts::facts;
 use crate::finding::fault::{Strength, duration, percent};
+use crate::finding::unknown::UnknownCauses;
 use crate::finding::{Finding, merge};
 use crate::reader::{Reader, run_once};
 use crate::roster::absent::{discontinuities, vanished};
@@ -164,6 +165,10 @@ pub fn survey(
     let unchecked = unchecked::all(roster, evidence.limits.request, late, run)?;
 
     let shown = merge(evidence, &mut findings.iter().map(|(finding, _)| finding));
+    let mut unknown = UnknownCauses::default();
+    for (finding, group) in &findings {
+        unknown.add(*group, finding);
+    }
     let mut cases = Vec::new();
     for (finding, group) in &findings {
         let origin = group.and_then(|group| evidence.members(group).next());
@@ -172,7 +177,8 @@ pub fn survey(
             None if group.is_some_and(|group| unserved.contains_key(&group)) => Symptom::Clients,
             None => Symptom::Consensus,
         };
-        cases.push(Case::new(origin, symptom, finding, &shown[&finding.subject()]));
+        let merged = unknown.shown(*group, &shown[&finding.subject()]);
+        cases.push(Case::new(origin, symptom, finding, merged));
     }
     shared_series::complete(evidence, &shown, &mut cases);
     let mut rows: Vec<_> =
@@ -184,14 +190,14 @@ pub fn survey(
         let name = member.and_then(|member| {
             naming.group_of(&Labels::new(roster.group_labels.iter().zip(&member.group_key)))
         });
-        affected.entry(finding.subject()).or_default().extend(name);
+        affected.entry(finding.row()).or_default().extend(name);
     }
     let mut seen = HashSet::new();
-    rows.retain(|(finding, _)| seen.insert(finding.subject()));
+    rows.retain(|(finding, _)| seen.insert(finding.row()));
     sort::sort_by_key(&mut rows, |(finding, _)| Reverse(finding.strength));
     let mut faults = Vec::new();
     for (finding, group) in &rows {
-        let names = affected.remove(&finding.subject()).unwrap_or_default();
+        let names = affected.remove(&finding.row()).unwrap_or_default();
         faults.push(fault(evidence, finding, *group, Vec::from_iter(names)));
     }
     for (cluster, text) in canaries {
@@ -218,16 +224,16 @@ pub fn survey(
 /// Returns the current faults of a group's members, and the explanations of what its clients
 /// suffer.
 fn of_group(found: &GroupFindings<'_>) -> Vec<Finding> {
-    // Ignore the faults of a node that says it is not a member, unless its leader has seen it lag
-    // for `TIME_TO_JOIN`. It may then be a member that has lost its log, and with it the knowledge
-    // of its membership.
+    // Ignore the faults of a node that says it is not a member, unless its leader replicates to it
+    // and the cause is known, or it has lagged for `TIME_TO_JOIN`. The fault may be why it has not
+    // learned of its membership, or it may have lost its log, and with it that knowledge.
     let lag = |id: &str| Some(found.serving?.followers.get(id)?.lag);
-    let is_non_member = |id: &str| {
+    let is_ignored = |id: &str, finding: &Finding| {
         found.replicas.get(id).is_some_and(|replica| replica.is_non_member)
-            && lag(id).is_none_or(|lag| lag < TIME_TO_JOIN)
+            && lag(id).is_none_or(|lag| lag < TIME_TO_JOIN && finding.cause == UNKNOWN)
     };
-    let faulty =
-        found.faulty.iter().filter(|(id, _)| !is_non_member(id)).map(|(_, finding)| finding);
+    let faulty = found.faulty.iter().filter(|(id, finding)| !is_ignored(id, finding));
+    let faulty = faulty.map(|(_, finding)| finding);
     let explanations = found.replicas.values().flat_map(|replica| {
         found.symptoms(replica).filter_map(|symptom| found.explain(symptom, replica))
     });

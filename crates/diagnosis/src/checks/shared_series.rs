@@ -67,7 +67,7 @@ pub(crate) fn complete(
         }
     }
 
-    let fault_of = |case: &Case<'_>| (case.finding.subject(), case.finding.cause);
+    let fault_of = |case: &Case<'_>| (case.finding.row(), case.finding.cause);
     let mut by_fault: HashMap<_, Vec<_>> = HashMap::new();
     for case in &*cases {
         by_fault.entry(fault_of(case)).or_default().push(case);

@@ -4,6 +4,7 @@ pub(crate) mod cause;
 pub(crate) mod chain;
 pub(crate) mod facts;
 pub(crate) mod fault;
+pub(crate) mod unknown;
 
 use crate::evidence::{Evidence, Replica};
 use cause::{FaultCause, UNKNOWN};

@@ -4,7 +4,9 @@ use super::{Fleet, MS};
 use std::time::Duration;
 use tachometer::Unregister as _;
 use tachometer::catalogue::canary::CanaryMetrics;
-use tachometer::catalogue::raft::{NodeState, WriteStage};
+use tachometer::catalogue::raft::{
+    NodeState, Outcome, RaftConditionMetrics, RaftMetrics, WriteStage,
+};
 use tachometer::query::{STALE, Settings};
 use tachometer::rules::{RuleFile, RuleSettings, Rules};
 use tachometer_diagnosis::{Survey, survey};
@@ -73,6 +75,52 @@ fn the_evidence_for_rare_stalls_has_their_length_and_their_stage() {
     for fact in ["longest append 30", "the slowest writes spend 75 % in log_write"] {
         assert!(evidence.contains(fact), "{evidence}");
     }
+}
+
+#[test]
+fn a_fault_that_keeps_a_node_from_learning_of_its_membership_is_found() {
+    let fleet = Fleet::new(3);
+    fleet.nodes[2].condition.member.set(0.0);
+    fleet.followers[1].lag_seconds.set(5.0);
+    fleet.run(20, [true; 2], |_| super::causes::lose_requests(&fleet, 1));
+    assert_eq!(faults(&survey_at(&fleet, fleet.unix_seconds(), None)), ["3 network"]);
+}
+
+#[test]
+fn groups_that_fail_in_different_unknown_ways_are_not_one_fault() {
+    let fleet = Fleet::new(1);
+    fleet.nodes[0].raft.unregister();
+    fleet.nodes[0].condition.unregister();
+    let groups = ["failing", "lost/1", "lost/2"].map(|group| {
+        let scope = fleet.registry.scope([("instance", "n1"), ("group", group)]).unwrap();
+        let raft = RaftMetrics::register(&scope).unwrap();
+        let condition = RaftConditionMetrics::register(&scope).unwrap();
+        condition.node_info.at(["1"]).set(1.0);
+        condition.member.set(1.0);
+        raft.running.set(1.0);
+        raft.last_log_index.set(1.0);
+        raft.cluster_size.set(3.0);
+        if group == "failing" {
+            condition.serving.set(1.0);
+            raft.isr_size.set(3.0);
+            raft.current_leader.set(1.0);
+        } else {
+            condition.quorum_absent.set(30.0);
+            raft.current_leader.set(-1.0);
+        }
+        raft
+    });
+    fleet.run(40, [false; 2], |_| groups[0].proposals.at(Outcome::Error).add(10));
+
+    let expected = [&["failing"][..], &["lost/1", "lost/2"]];
+    let faults = survey_at(&fleet, fleet.unix_seconds(), None).faults;
+    let mut found = Vec::from_iter(faults.iter().map(|fault| fault.groups.clone()));
+    found.sort();
+    assert_eq!(found, expected, "{faults:?}");
+    let diagnoses = fleet.health.report().diagnoses;
+    let mut found = Vec::from_iter(diagnoses.iter().map(|diagnosis| diagnosis.groups.clone()));
+    found.sort();
+    assert_eq!(found, expected, "{diagnoses:?}");
 }
 
 #[test]
