@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use tacho::raft::config::{ClusterConfig, LogKind};
+use tacho::raft::config::{ClusterConfig, LogKind, NODES};
 use tacho::raft::groups::Groups;
 use tacho::raft::nodes::Nodes;
 use tacho::timeline::Timeline;
@@ -43,6 +43,21 @@ async fn a_replaced_group_leaves_no_series_and_its_successor_inherits_faults() {
     for group in groups.active_groups().all() {
         assert!(group.metrics(2).await.is_some(), "{}", group.config().group_name());
         group.client().put(1, [7; 16]).await.expect("the group commits");
+    }
+    groups.shutdown().await.expect("the groups stop");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_same_node_is_the_slow_follower_of_all_groups() {
+    let follower_delay = Some(Duration::from_millis(1));
+    let config = ClusterConfig { follower_delay, ..ClusterConfig::new(LogKind::Memory) };
+    let groups = Groups::start(config, 3).await.expect("the groups start");
+    groups.replace_one(&Timeline::begin()).await.expect("a group is replaced");
+    let expected = groups.elected_leader().await.expect("a leader") % NODES + 1;
+    for group in groups.active_groups().all() {
+        let (leader, router) = (group.leader().expect("a leader"), group.router());
+        let slow = (1..=NODES).filter(|node| router.append_delay(leader, *node).is_some());
+        assert_eq!(Vec::from_iter(slow), [expected], "{}", group.config().group_name());
     }
     groups.shutdown().await.expect("the groups stop");
 }

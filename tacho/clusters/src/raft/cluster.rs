@@ -51,6 +51,15 @@ pub struct ClusterStatus {
 impl Cluster {
     /// Starts all nodes, initializes the membership and waits for the first leader.
     pub async fn start(config: ClusterConfig) -> anyhow::Result<Self> {
+        Self::start_beside(config, None).await
+    }
+
+    /// Starts one of several groups. `first_group` is the router of the group whose leader
+    /// determines the slow follower, or `None` for that group itself.
+    pub(super) async fn start_beside(
+        config: ClusterConfig,
+        first_group: Option<Arc<Router>>,
+    ) -> anyhow::Result<Self> {
         let folder = match config.log {
             LogKind::Disk => Some(temporary_folder(config.parent_folder.as_deref())?),
             LogKind::Memory => None,
@@ -68,7 +77,8 @@ impl Cluster {
             slots.insert(id, Slot { storage, probe, node: None });
         }
 
-        let router = Arc::new(Router::new(NODES).with_follower_delay(config.follower_delay));
+        let router = Router::new(NODES).with_follower_delay(config.follower_delay);
+        let router = Arc::new(router.with_first_group(first_group));
         let cluster = Self { config: Arc::new(config), router, slots: Mutex::new(slots), folder };
         if let Err(error) = cluster.initialize().await {
             // Report the initialization error, even if the shutdown fails too.

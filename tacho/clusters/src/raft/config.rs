@@ -87,7 +87,7 @@ pub struct ClusterConfig {
     pub snapshot_after_entries: u64,
     pub snapshot_after_bytes: u64,
     /// The delay of each append request to one follower: the node whose ID follows the leader's,
-    /// wrapping around.
+    /// wrapping around. With several groups, that is the leader of the first group.
     pub follower_delay: Option<Duration>,
 }
 

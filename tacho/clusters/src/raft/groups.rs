@@ -125,7 +125,10 @@ impl Groups {
 
         let state = Mutex::new(State { next_group: count, ..State::default() });
         let groups = Self { config, active_groups: ActiveGroups::default(), state };
-        let starts = (0..count).map(|group| {
+        // The first group starts alone, because the others need its router.
+        let first_group = Arc::new(groups.start_group(0).await?);
+        groups.active_groups.0.write().push_back(first_group);
+        let starts = (1..count).map(|group| {
             let start = groups.start_group(group);
             let active_groups = groups.active_groups();
             async move {
@@ -150,7 +153,8 @@ impl Groups {
             LogKind::Memory => "use fewer groups",
         };
         let failure = format!("group {} cannot start ({advice})", config.group_name());
-        async move { Cluster::start(config).await.context(failure) }
+        let first_group = self.active_groups.0.read().front().map(|first| first.router());
+        async move { Cluster::start_beside(config, first_group).await.context(failure) }
     }
 
     pub fn active_groups(&self) -> ActiveGroups {

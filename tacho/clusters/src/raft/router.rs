@@ -64,6 +64,8 @@ pub struct Router {
     proposal_delay_ms: AtomicU64,
     /// See [`Router::with_follower_delay`].
     follower_delay: Option<Duration>,
+    /// See [`Router::with_first_group`].
+    first_group: Option<Arc<Router>>,
 }
 
 impl fmt::Debug for Router {
@@ -81,6 +83,7 @@ impl Router {
             leader: AtomicU64::new(0),
             proposal_delay_ms: AtomicU64::new(0),
             follower_delay: None,
+            first_group: None,
         }
     }
 
@@ -89,10 +92,21 @@ impl Router {
         Self { follower_delay, ..self }
     }
 
+    /// Chooses the slow follower by the leader of `first_group`, so that all groups delay the same
+    /// node.
+    pub(super) fn with_first_group(self, first_group: Option<Arc<Router>>) -> Self {
+        Self { first_group, ..self }
+    }
+
     /// Returns the delay of an append request from `leader` to `follower`, if there is one.
     pub fn append_delay(&self, leader: NodeId, follower: NodeId) -> Option<Duration> {
+        let delay = self.follower_delay?;
+        let leader = match &self.first_group {
+            Some(first_group) => first_group.leader()?.1,
+            None => leader,
+        };
         let nodes = self.ports.len() as NodeId - 1;
-        if follower == leader % nodes + 1 { self.follower_delay } else { None }
+        (follower == leader % nodes + 1).then_some(delay)
     }
 
     pub fn connect(&self, endpoint: Endpoint) {
