@@ -78,6 +78,25 @@ fn a_row_leads_with_its_diagnosis_and_follows_its_changes() {
 
 #[test]
 #[ignore = "needs Chromium"]
+fn no_firing_row_is_scrolled_out_of_view() {
+    let (_process, browser) = open();
+    let alert = json!({ "labels": { "alertname": "Slow" }, "state": "firing" });
+    let cause = json!({
+        "node": "node 1", "state": "firing", "since": "2023-11-14T22:13:20Z", "groups": 1, "rules": [], "alerts": [0],
+    });
+    let tick = json!({ "alerts": [alert], "causes": vec![cause; 8] });
+    let script = format!(
+        "return import('/page/alerts.js').then(({{ showAlerts }}) => {{
+           showAlerts({tick}, null, 1700000010);
+           const list = document.querySelector('.alerts');
+           return [list.children.length, list.scrollHeight - list.clientHeight];
+         }})"
+    );
+    assert_eq!(browser.run(&script), json!([8, 0]));
+}
+
+#[test]
+#[ignore = "needs Chromium"]
 fn a_slow_operation_shows_its_instance_and_note_and_no_name_reverses_its_duration() {
     let (process, browser) = open();
     let operation = |stage: &str| {
