@@ -1,6 +1,6 @@
 //! The panels to show: those of `/api/v1/bundles`, or default panels derived from metric types.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Deserialize;
 
@@ -21,6 +21,9 @@ pub(super) struct Bundle {
     id: String,
     pub title: String,
     pub sections: Vec<Section>,
+    /// Whether the bundle is declared, but none of its metrics has been recorded.
+    #[serde(skip)]
+    pub is_idle: bool,
 }
 
 #[derive(Clone, Debug, Deserialize)]
@@ -90,11 +93,21 @@ impl Bundle {
     }
 }
 
+/// Marks the bundles that have none of the metrics `names`. If the names are unknown, none is idle.
+pub(super) fn mark_idle(bundles: &mut [Bundle], names: &BTreeSet<String>) {
+    let is_recorded = |panel: &PanelSpec| {
+        names.contains(&panel.metric) || names.contains(&format!("{}_bucket", panel.metric))
+    };
+    for bundle in bundles {
+        bundle.is_idle = !names.is_empty() && !bundle.panels().any(is_recorded);
+    }
+}
+
 /// Returns the panels of the overview in the order of the dashboard, because a small terminal shows
 /// only the first few. The latencies that have stages lead, or else the commit latency does. The
-/// panels about the process come last.
+/// panels about the process come last, and those of idle bundles are left out.
 pub(super) fn overview<'a>(bundles: impl Iterator<Item = &'a Bundle>) -> Vec<&'a PanelSpec> {
-    let mut bundles: Vec<_> = bundles.collect();
+    let mut bundles: Vec<_> = bundles.filter(|bundle| !bundle.is_idle).collect();
     bundles.sort_by_key(|bundle| bundle.is_about_process());
     // A validator records its loop and its disk in the Raft bundles, whose headlines stay empty.
     if bundles.iter().any(|bundle| bundle.id == "hotstuff_2_participation") {
@@ -175,7 +188,7 @@ pub(super) fn default_bundle(
         sections.entry(prefix.to_owned()).or_default().push(panel);
     }
     let sections = sections.into_iter().map(|(title, panels)| Section { title, panels }).collect();
-    Some(Bundle { id: String::new(), title: "Metrics".to_owned(), sections })
+    Some(Bundle { id: String::new(), title: "Metrics".to_owned(), sections, is_idle: false })
 }
 
 /// Returns `NAME` for `NAME_min` and `NAME_max`.

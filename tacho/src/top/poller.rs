@@ -34,6 +34,9 @@ const COARSE_POINTS: i64 = 10;
 /// The time after which the roles of labels are read again.
 const ROLES_INTERVAL: Duration = Duration::from_secs(5);
 
+/// The interval at which idle bundles are checked for their first series.
+const IDLE_INTERVAL: Duration = Duration::from_secs(5);
+
 /// The times at which a chart is evaluated.
 #[derive(Clone, Copy)]
 struct Grid {
@@ -71,6 +74,8 @@ fn parse<T: DeserializeOwned>(text: &str) -> anyhow::Result<T> {
 pub struct Poller {
     backend: Backend,
     bundles: Option<Vec<Bundle>>,
+    /// The process's time when the idle ones among `bundles` were marked.
+    idle_marked_at: Option<Duration>,
     /// Panels for the metrics of a service that has no bundle of its own.
     default_bundle: Option<Bundle>,
     names: Names,
@@ -89,6 +94,7 @@ impl Poller {
         Poller {
             backend,
             bundles: None,
+            idle_marked_at: None,
             default_bundle: None,
             names: Names::default(),
             roles: LabelRoles::default(),
@@ -122,7 +128,9 @@ impl Poller {
         let has_restarted = health.generation < self.last_view.health.generation;
         if self.bundles.is_none() || has_restarted || self.last_view.poll_error.is_some() {
             self.bundles = Some(self.get_json("/api/v1/bundles")?);
+            self.idle_marked_at = None;
         }
+        self.mark_idle_bundles();
         // Rebuild the default panels on every poll. New metrics can appear at any time, because a
         // metric in a `static` is registered when it is first used.
         let declared = self.bundles.as_deref().unwrap_or_default();
@@ -254,11 +262,24 @@ impl Poller {
         Names { is_replica_called_node, ids: ids.collect() }
     }
 
-    /// Returns the bundles in the order of the tabs, with those about the process last.
+    /// Finds the bundles that nothing records, such as an event store's in a fleet of Raft nodes.
+    /// While there are any, this is repeated every [`IDLE_INTERVAL`].
+    fn mark_idle_bundles(&mut self) {
+        let has_idle = self.all_bundles().any(|bundle| bundle.is_idle);
+        let is_due = |time: Duration| has_idle && time.abs_diff(self.now) >= IDLE_INTERVAL;
+        if self.idle_marked_at.is_none_or(is_due) {
+            let names = self.get_json("/api/v1/label/__name__/values").unwrap_or_default();
+            bundles::mark_idle(self.bundles.as_deref_mut().unwrap_or_default(), &names);
+            self.idle_marked_at = Some(self.now);
+        }
+    }
+
+    /// Returns the bundles in the order of the tabs: those of the service, those about the process,
+    /// and the idle ones.
     fn all_bundles(&self) -> impl Iterator<Item = &Bundle> {
         let mut bundles =
             Vec::from_iter(self.default_bundle.iter().chain(self.bundles.iter().flatten()));
-        bundles.sort_by_key(|bundle| bundle.is_about_process());
+        bundles.sort_by_key(|bundle| (bundle.is_idle, bundle.is_about_process()));
         bundles.into_iter()
     }
 

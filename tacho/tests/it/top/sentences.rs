@@ -96,6 +96,27 @@ fn the_sections_about_the_process_come_last() {
 }
 
 #[test]
+fn a_bundle_that_nothing_records_comes_last_and_is_not_in_the_overview() {
+    let url = server(|request| {
+        let mut body = response(request);
+        if request.contains("/bundles") {
+            let bundle = |id: &str| {
+                let title = format!("Panel of {id}");
+                let panel = json!({ "metric": id, "title": title, "headline": true });
+                json!({ "id": id, "title": id, "sections": [{ "title": "", "panels": [panel] }] })
+            };
+            body["data"] = json!([bundle("store"), bundle("process"), bundle("raft")]);
+        } else if request.contains("/label/__name__/values") {
+            body["data"] = json!(["process", "raft_bucket"]);
+        }
+        (200, body.to_string())
+    });
+    let (_, text, err) = output(tacho("top --once").arg(url));
+    assert!(text.contains("Overview  raft  process  store"), "{text}{err}");
+    assert!(text.contains("Panel of raft") && !text.contains("Panel of store"), "{text}");
+}
+
+#[test]
 fn a_legend_has_the_label_remainder_only_if_it_says_more_than_the_group() {
     let url = server(|request| {
         let mut body = response(request);
