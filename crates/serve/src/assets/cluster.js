@@ -32,8 +32,10 @@ export function throughput(prefix, hasRows) {
   /** @param {string} matcher */
   const writes = (matcher) => `sum(rate(${prefix}proposals_total{${matcher}}[$window]))`;
   const committed = `${prefix}entries_committed_total`;
-  /** @param {string} condition */
-  const entries = (condition) => `max by (${labelRoles.groups.join(", ")}) (rate(${committed}[$window])${condition})`;
+  const groups = labelRoles.groups.join(", ");
+  // Leaders keep the labels without a role, which may be all that tells their groups apart.
+  const ofLeaders = `max without (${labelRoles.places.join(", ")}, node) (rate(${committed}[$window]) and ${prefix}isr_size > 0)`;
+  const ofAnyNode = `max by (${groups}) (rate(${committed}[$window]))`;
   return {
     metric: "throughput", title: "Throughput", question: "How much do all groups write, and do writes fail?",
     kind: "lines", unit: "per_second", thresholds: [], states: [], labels: [], histogram: null, sumOf: committed,
@@ -42,7 +44,7 @@ export function throughput(prefix, hasRows) {
       { expression: writes('result!="ok"'), legend: "failed writes" },
       // Every node of a group commits the same entries, but a follower that catches up does so faster. Only a leader has
       // replicas in sync.
-      ...hasRows ? [] : [{ expression: `sum(${entries(` and ${prefix}isr_size > 0`)} or ${entries("")})`, legend: "entries" }],
+      ...hasRows ? [] : [{ expression: `sum(${ofLeaders} or on (${groups}) ${ofAnyNode})`, legend: "entries" }],
     ],
   };
 }

@@ -211,7 +211,7 @@ export function drawTimeline(chart, frame, groups, span) {
       const paint = (run) => ({
         fill: colour(run.index % 2 ? "band-odd" : "band-even"), text: String(run.value), ink: colour("ink"),
       });
-      drawn.push({ name: rows.length > 1 && row.name ? row.name : title.toLowerCase(), runs: all, paint });
+      drawn.push({ name: rows.length > 1 && row.name ? `${row.name} · ${title.toLowerCase()}` : title.toLowerCase(), runs: all, paint });
     }
   }
   chart.lanes = { drawn, events };

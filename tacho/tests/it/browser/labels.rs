@@ -84,6 +84,48 @@ fn a_legend_keeps_names_from_values_and_says_which_node_reports() {
 
 #[test]
 #[ignore = "needs Chromium"]
+fn a_lane_of_terms_says_so_beside_its_group() {
+    let (_process, browser) = open();
+    let script = "return import('./page/timeline.js').then(({ drawTimeline }) => [['a'], ['a', 'b']].map((groups) => {
+        const chart = { panel: {}, draw() {} };
+        const rows = groups.map((group) => ({ name: group, labels: { group }, values: [1] }));
+        drawTimeline(chart, { times: [1], step: 1 }, { all: [], states: [], numbers: [{ title: 'Term', rows }], changes: [] });
+        return chart.lanes.drawn.map(({ name }) => name);
+      }))";
+    assert_eq!(browser.run(script), json!([["term"], ["a · term", "b · term"]]));
+}
+
+#[test]
+#[ignore = "needs Chromium"]
+fn the_throughput_adds_up_groups_that_differ_in_a_label_without_a_role() {
+    let registry = Registry::new();
+    let mut replicas = Vec::new();
+    for topic in ["orders", "payments"] {
+        for (replica, in_sync) in [("1", 2.0), ("2", 0.0)] {
+            let scope =
+                registry.scope([("topic", topic), ("partition", "0"), ("replica", replica)]);
+            let raft = RaftMetrics::register(&scope.expect("a scope")).expect("a bundle");
+            raft.isr_size.set(in_sync);
+            replicas.push(raft);
+        }
+    }
+    let mut process = serve(&registry);
+    for _ in 0..20 {
+        for raft in &replicas {
+            raft.entries_committed.add(10);
+        }
+        process.advance(1);
+    }
+    let browser = Browser::start(1440, 900);
+    browser.go(&process.url());
+    browser.wait("the entries of both topics", |browser| {
+        let text = browser.text("[data-metric=throughput]")?;
+        text.split("entries").nth(1)?.trim_start().starts_with("20/s").then_some(())
+    });
+}
+
+#[test]
+#[ignore = "needs Chromium"]
 fn a_timestamp_is_charted_as_its_age() {
     let registry = Registry::new();
     let backup = registry.gauge("backup_timestamp_seconds", "The last backup.").expect("a gauge");
