@@ -178,7 +178,8 @@ fn before_shutdown_ms(
     let mut later_ms = last_ms;
     for &time_ms in times.range(..last_ms).rev() {
         let is_too_early = match found_ms {
-            Some(found_ms) => found_ms - time_ms > MAX_PAUSE_MS,
+            // Only a snapshot in between shows a pause. Snapshots may be rare, or late.
+            Some(found_ms) => found_ms - time_ms > MAX_PAUSE_MS && later_ms != found_ms,
             None => last_ms - later_ms > longest_ms,
         };
         if is_too_early {
@@ -270,6 +271,18 @@ mod tests {
             let found = (ending.manner.name(), ending.last_at_work.as_secs());
             assert_eq!(found, (manner, at_work), "{series:?}");
         }
+    }
+
+    #[test]
+    fn the_time_between_two_snapshots_is_no_pause_of_the_shutdown() {
+        let mut source = MemorySource::default();
+        for (replica, values) in [("1", [1.0, 1.0, 0.0, 0.0]), ("2", [1.0, 1.0, 1.0, 0.0])] {
+            let times_ms = [15, 10, 5, 0].map(|before| (END - before) * 1_000).into_iter();
+            let labels = [("__name__", "raft_running"), ("replica", replica)];
+            source = source.with(&labels, &Vec::from_iter(times_ms.zip(values)));
+        }
+        let ending = Ending::read(&source, from_ms(END * 1_000)).unwrap();
+        assert_eq!(ending.last_at_work.as_secs(), 90);
     }
 
     #[test]
