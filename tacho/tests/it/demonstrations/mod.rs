@@ -79,7 +79,12 @@ fn assert_post_mortem(remains: &Remains, how: &str, cause: Option<&str>) {
     for found in [&result["faults"], &health["diagnoses"]] {
         // A busy machine can starve the nodes at any time, which hides other causes. But only the
         // ending takes a node down.
+        let is_one_node_down = found.as_array().is_some_and(
+            |all| matches!(&all[..], [one] if one["cause"] == "down" && one["node"].is_string()),
+        );
         let is_right = match cause {
+            // The process may end between the kill of a leader and its restart.
+            Some("restarts") if is_one_node_down => true,
             Some(cause) => has_cause(found, cause) || has_cause(found, "cpu"),
             None => !has_cause(found, "down"),
         };
