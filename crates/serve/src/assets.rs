@@ -20,7 +20,8 @@ const CONTENT_SECURITY_POLICY: &str = "default-src 'none'; script-src 'self'; st
 const ROOT: &str = "{{root}}";
 
 /// The files are small and their compressed forms are cached, so size matters more than speed.
-const COMPRESSION_LEVEL: u8 = 6;
+/// zlib-rs makes them smallest at this level.
+const COMPRESSION_LEVEL: u8 = 8;
 
 const HTML: &str = "text/html; charset=utf-8";
 const SCRIPT: &str = "text/javascript; charset=utf-8";
