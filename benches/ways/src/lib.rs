@@ -2,9 +2,11 @@
 //!
 //! - `benches/recording` times each way with criterion.
 //! - `main.rs` times all of them quickly, and runs them for `.ci/instructions`.
-//! - `tests/steady_state.rs` checks what each way records and how often it allocates.
+//! - `tests.rs` checks what each way records and how often it allocates.
 
 mod table;
+#[cfg(test)]
+mod tests;
 mod threads;
 
 pub use table::ways;

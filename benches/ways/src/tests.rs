@@ -1,6 +1,6 @@
 //! Each way to record has its effect, and allocates exactly as often as the table says.
 
-use recording_ways::{Effect, WARM_UP_CALLS, ways};
+use crate::{Effect, WARM_UP_CALLS, ways};
 use test_support::counting::{CountingAllocator, allocations};
 use test_support::manual_engine;
 
