@@ -8,8 +8,8 @@ use crate::checks::{canary, node, shared_series};
 use crate::evidence::{Evidence, Process};
 use crate::finding::cause::{DISK, FaultCause, STATE_MACHINE, UNKNOWN};
 use crate::finding::fault::Strength;
-use crate::finding::unknown::UnknownCauses;
-use crate::finding::{Finding, Node, Subject, merge};
+use crate::finding::merge::merge;
+use crate::finding::{Finding, Node, Subject};
 use crate::reader::Reader;
 use crate::{description, roster};
 use std::cell::LazyCell;
@@ -259,20 +259,22 @@ fn diagnose(evidence: &Evidence, alerts: &[&Labels]) -> HashMap<Labels, Finding>
     own.extend(without_node.filter_map(|it| node::of_process(evidence, it, None)));
     let of_groups = groups.iter().flatten().flat_map(|group| group.faulty.values());
     let of_groups = of_groups.chain(chains.values().flatten().flat_map(ChainFindings::all));
-    let mut all = of_groups.chain(explained.iter().map(|(_, finding)| finding)).chain(&own);
-    let shown = merge(evidence, &mut all);
-    let group_of = |alert| evidence.replica_of(alert).map(|replica| replica.group);
-    let mut unknown = UnknownCauses::default();
-    for (alert, finding) in explained.iter().filter(|(_, finding)| finding.cause == UNKNOWN) {
-        unknown.add(group_of(alert), finding);
-    }
+    // Only a finding without a cause needs its group, which takes a lookup.
+    let group_of = |alert: &Labels, finding: &Finding| {
+        if finding.cause == UNKNOWN { Some(evidence.replica_of(alert)?.group) } else { None }
+    };
+    let mut all = Vec::from_iter(of_groups.map(|finding| (finding, None)));
+    all.extend(explained.iter().map(|(alert, finding)| (finding, group_of(alert, finding))));
+    all.extend(own.iter().map(|finding| (finding, None)));
+    let shown = merge(evidence, &all);
     let mut second = HashMap::new();
     let merged = explained.iter().map(|(alert, finding)| {
         // An alert about a peer can keep firing after its own group has stopped showing why. If
         // that group's finding is undecided, use what other groups show about the peer.
         let of_peer = peer_of(evidence, alert).filter(|_| finding.strength == Strength::Undecided);
-        let of_peer = of_peer.and_then(|peer| shown.get(&Subject::Node(peer.key)));
-        let mut merged = of_peer.unwrap_or(&shown[&finding.subject()]);
+        let of_peer = of_peer.and_then(|peer| shown.about(&Subject::Node(peer.key)));
+        let mut merged =
+            of_peer.unwrap_or_else(|| shown.shown_for((finding, group_of(alert, finding))));
         // Keep a node's two storage faults apart: a slow disk in one group does not explain a slow
         // state machine in another, nor the reverse.
         let is_of_storage = |it: &Finding| {
@@ -280,9 +282,6 @@ fn diagnose(evidence: &Evidence, alerts: &[&Labels]) -> HashMap<Labels, Finding>
         };
         if merged.cause != finding.cause && is_of_storage(merged) && is_of_storage(finding) {
             merged = *second.entry(finding.subject()).or_insert(finding);
-        }
-        if merged.cause == UNKNOWN {
-            merged = unknown.shown(group_of(alert), merged);
         }
         (*alert, finding, merged)
     });

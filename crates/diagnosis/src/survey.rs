@@ -7,11 +7,11 @@ use crate::checks::node::of_process;
 use crate::checks::shared_series::{self, Case};
 use crate::checks::symptom::Symptom;
 use crate::evidence::{Evidence, Replica};
+use crate::finding::Finding;
 use crate::finding::cause::UNKNOWN;
 use crate::finding::facts::facts;
 use crate::finding::fault::{Strength, duration, percent};
-use crate::finding::unknown::UnknownCauses;
-use crate::finding::{Finding, merge};
+use crate::finding::merge::merge;
 use crate::reader::{Reader, run_once};
 use crate::roster::absent::{discontinuities, vanished};
 use crate::{served, unchecked};
@@ -164,11 +164,7 @@ pub fn survey(
     )?);
     let unchecked = unchecked::all(roster, evidence.limits.request, late, run)?;
 
-    let shown = merge(evidence, &mut findings.iter().map(|(finding, _)| finding));
-    let mut unknown = UnknownCauses::default();
-    for (finding, group) in &findings {
-        unknown.add(*group, finding);
-    }
+    let shown = merge(evidence, &Vec::from_iter(findings.iter().map(|(it, group)| (it, *group))));
     let mut cases = Vec::new();
     for (finding, group) in &findings {
         let origin = group.and_then(|group| evidence.members(group).next());
@@ -177,8 +173,7 @@ pub fn survey(
             None if group.is_some_and(|group| unserved.contains_key(&group)) => Symptom::Clients,
             None => Symptom::Consensus,
         };
-        let merged = unknown.shown(*group, &shown[&finding.subject()]);
-        cases.push(Case::new(origin, symptom, finding, merged));
+        cases.push(Case::new(origin, symptom, finding, shown.shown_for((finding, *group))));
     }
     shared_series::complete(evidence, &shown, &mut cases);
     let mut rows: Vec<_> =

@@ -9,6 +9,7 @@ use super::symptom::Symptom;
 use crate::evidence::{Counts, Evidence, Replica};
 use crate::finding::cause::{DISK, NETWORK, STATE_MACHINE, STUCK_LOOP, UNKNOWN};
 use crate::finding::fault::Strength;
+use crate::finding::merge::Merged;
 use crate::finding::{Extent, Finding, Node, Subject};
 use std::collections::{BTreeSet, HashMap};
 use tachometer_catalogue::raft::rows::EXAMPLES;
@@ -48,11 +49,7 @@ impl<'a> Case<'a> {
 /// Completes the findings of `cases`, if some groups share their series. A case that lacks the
 /// series to show its cause takes a finding from other groups. Each finding is then told which
 /// groups it affects. `shown` has the findings of all groups, merged by node or cluster.
-pub(crate) fn complete(
-    evidence: &Evidence,
-    shown: &HashMap<Subject, Finding>,
-    cases: &mut [Case<'_>],
-) {
+pub(crate) fn complete(evidence: &Evidence, shown: &Merged, cases: &mut [Case<'_>]) {
     if !evidence.roster.has_remainder() {
         return;
     }
@@ -84,7 +81,7 @@ pub(crate) fn complete(
 /// peers export no series for its group.
 fn by_other_groups<'a>(
     evidence: &Evidence,
-    shown: &'a HashMap<Subject, Finding>,
+    shown: &'a Merged,
     case: &Case<'_>,
 ) -> Option<&'a Finding> {
     let origin = case.origin.filter(|it| it.promoted.is_some() && case.finding.cause == UNKNOWN)?;
@@ -92,8 +89,8 @@ fn by_other_groups<'a>(
     if !has_lost_touch || evidence.peer_remainders(origin.group).is_empty() {
         return None;
     }
-    let own = shown.get(&Subject::Node(Node::of(evidence, origin).key));
-    let of_links = shown.get(&Subject::Cluster(origin.cluster.clone(), NETWORK));
+    let own = shown.about(&Subject::Node(Node::of(evidence, origin).key));
+    let of_links = shown.about(&Subject::Cluster(origin.cluster.clone(), NETWORK));
     own.filter(|finding| finding.cause == NETWORK).or(of_links)
 }
 
@@ -102,7 +99,7 @@ fn by_other_groups<'a>(
 /// series and the same symptom. Without any, an unknown cause falls back to the node's own fault.
 fn by_examples<'a>(
     evidence: &Evidence,
-    shown: &'a HashMap<Subject, Finding>,
+    shown: &'a Merged,
     case: &Case<'_>,
     all: &'a [Case<'_>],
 ) -> Option<&'a Finding> {
@@ -129,7 +126,7 @@ fn by_examples<'a>(
         examples.iter().filter(|other| other.subject() == finding.subject()).count()
     };
     let common = examples.iter().copied().max_by_key(|it| (votes(it), it.strength));
-    let own = shown.get(&Subject::Node(Node::of(evidence, origin).key));
+    let own = shown.about(&Subject::Node(Node::of(evidence, origin).key));
     common.or(own.filter(|_| !is_shared && case.finding.cause == UNKNOWN))
 }
 

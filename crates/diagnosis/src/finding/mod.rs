@@ -1,15 +1,14 @@
-//! What a diagnosis finds, and how the findings of many groups become one for each faulty node.
+//! What a diagnosis finds. [`merge`] turns the findings of many groups into one for each fault.
 
 pub(crate) mod cause;
 pub(crate) mod chain;
 pub(crate) mod facts;
 pub(crate) mod fault;
-pub(crate) mod unknown;
+pub(crate) mod merge;
 
 use crate::evidence::{Evidence, Replica};
-use cause::{FaultCause, UNKNOWN};
+use cause::FaultCause;
 use fault::{GroupFault, NodeFault, Strength, Unexplained};
-use std::collections::{BTreeMap, HashMap};
 use std::fmt::{self, Display};
 
 /// A faulty node.
@@ -173,65 +172,4 @@ impl Finding {
             None => Subject::Cluster(self.cluster.clone(), self.cause),
         }
     }
-}
-
-/// Returns the finding to show for each subject: the strongest one, or one for the whole cluster if
-/// all of its nodes have the same.
-pub(crate) fn merge(
-    evidence: &Evidence,
-    findings: &mut dyn Iterator<Item = &Finding>,
-) -> HashMap<Subject, Finding> {
-    let mut shown: HashMap<Subject, Finding> = HashMap::new();
-    for finding in findings {
-        let best = shown.entry(finding.subject()).or_insert_with(|| finding.clone());
-        if finding.strength > best.strength {
-            *best = finding.clone();
-        }
-    }
-
-    /// The nodes of a cluster with their findings, and the number of voters in its largest group.
-    type Nodes<'a> = (BTreeMap<Vec<String>, Option<&'a Finding>>, f64);
-    let mut clusters: HashMap<&[String], Nodes<'_>> = HashMap::new();
-    for replica in evidence.replicas.iter().filter(|replica| !replica.is_non_member) {
-        let (nodes, voters) = clusters.entry(&replica.cluster).or_default();
-        nodes.insert(Node::of(evidence, replica).key, None);
-        *voters = voters.max(replica.voters);
-    }
-    for finding in shown.values() {
-        if let Some(node) = &finding.node {
-            let (nodes, _) = clusters.entry(&finding.cluster).or_default();
-            nodes.insert(node.key.clone(), Some(finding));
-        }
-    }
-
-    let mut of_all = Vec::new();
-    for (cluster, (nodes, voters)) in clusters {
-        // Choose the finding that "All N nodes ..." would cite as its example. Prefer a node that
-        // is still at fault to one that has recovered.
-        let first = nodes.values().flatten().min_by_key(|it| it.strength == Strength::Recovered);
-        let Some(&first) = first else { continue };
-        // A finding that has a cause but is undecided does not count towards "all nodes". Otherwise
-        // nodes that have each stopped one group would be reported as all down.
-        let is_decided = |it: &Finding| it.strength != Strength::Undecided || it.cause == UNKNOWN;
-        let is_same = |other: &Option<&Finding>| {
-            other.is_some_and(|it| it.cause == first.cause && is_decided(it))
-        };
-        // Say "all nodes" only if all are known. Without a count of voters, a dead process may
-        // belong with replicas that were not read, or that have other labels.
-        let is_complete = if voters > 0.0 {
-            nodes.len() as f64 >= voters
-        } else {
-            !evidence.roster.may_have_replicas(cluster)
-        };
-        if is_complete && nodes.len() > 1 && nodes.values().all(is_same) {
-            let statement =
-                Statement::AllNodes { count: nodes.len(), example: Box::new(first.clone()) };
-            let strength = first.strength.max(Strength::Recovered);
-            let finding = Finding { node: None, strength, statement, ..first.clone() };
-            let subjects = nodes.into_keys().map(Subject::Node).chain([finding.subject()]);
-            of_all.extend(subjects.map(|subject| (subject, finding.clone())));
-        }
-    }
-    shown.extend(of_all);
-    shown
 }
