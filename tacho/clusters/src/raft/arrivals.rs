@@ -10,9 +10,15 @@ use crate::clock::Stamp;
 const SAMPLED_ONE_IN: NonZeroU32 = NonZeroU32::new(32).unwrap();
 
 /// Returns for how many commands a client takes one timestamp while its leader samples. A batch needs about
-/// one, and has the commands of half of the clients, unless those have a fixed `rate`.
+/// one, and has the commands of half of the clients.
+///
+/// Clients with a fixed `rate` time every command. Their batches are small, and the leader cannot estimate how
+/// long a command without a timestamp was overdue or queued, so it would miss most writes that a stall delays.
 pub fn commands_per_stamp(clients: usize, rate: Option<NonZeroU32>) -> NonZeroU32 {
-    let batch = if rate.is_some() { 0 } else { (clients / 2).min(MAX_COMMANDS_PER_ENTRY) };
+    if rate.is_some() {
+        return NonZeroU32::MIN;
+    }
+    let batch = (clients / 2).min(MAX_COMMANDS_PER_ENTRY);
     NonZeroU32::new(batch as u32).map_or(SAMPLED_ONE_IN, |batch| batch.max(SAMPLED_ONE_IN))
 }
 

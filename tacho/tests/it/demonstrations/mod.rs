@@ -36,6 +36,8 @@ const KILLS: Fault =
     Fault { flag: "--kill-leader-every 4s", cause: Some("restarts"), cycle: (3, "was restarted") };
 const DISK_STALLS: Fault =
     Fault { flag: "--stall disk", cause: Some("disk"), cycle: (4, "stalls its next") };
+const APPLY_STALLS: Fault =
+    Fault { flag: "--stall apply", cause: Some("state_machine"), cycle: (4, "stalls its next") };
 const SLOW_FOLLOWER: Fault =
     Fault { flag: "--slow-follower", cause: Some("network"), cycle: (10, STATUS_LINE) };
 
@@ -43,7 +45,7 @@ const RAFT_FAULTS: [Fault; 7] = [
     NO_FAULT,
     KILLS,
     DISK_STALLS,
-    Fault { flag: "--stall apply", cause: Some("state_machine"), cycle: (4, "stalls its next") },
+    APPLY_STALLS,
     Fault { flag: "--isolate-follower", cause: Some("network"), cycle: (2, "was cut off") },
     Fault { flag: "--snapshot-every 2s", cause: None, cycle: (10, STATUS_LINE) },
     SLOW_FOLLOWER,
@@ -175,7 +177,7 @@ fn each_demonstration_of_shared_series_tells_the_truth() {
 #[ignore = "needs minutes; ./check demonstrations runs it"]
 fn each_demonstration_of_sampled_timing_tells_the_truth() {
     // The other faults delay no write.
-    check(SAMPLED, &[KILLS, DISK_STALLS], &RAFT);
+    check(SAMPLED, &[KILLS, APPLY_STALLS, DISK_STALLS], &RAFT);
 }
 
 #[test]
