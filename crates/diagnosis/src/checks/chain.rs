@@ -208,7 +208,7 @@ impl<'a> ChainFindings<'a> {
     }
 
     /// Adds a fault for each validator that other nodes report, unless it already has a fault of at
-    /// least the strength `Slow`.
+    /// least the strength `Slow`. A proof of misbehaviour also explains a symptom without a reason.
     fn add_reported(&mut self, any: &Replica) {
         let mut reports = Vec::new();
         // Accept proofs of misbehaviour from every observer. A proof is valid even if its holder is
@@ -229,7 +229,11 @@ impl<'a> ChainFindings<'a> {
             }
         }
         for (name, reason) in reports {
-            if self.faults.get(name).is_none_or(|fault| fault.strength() < Slow) {
+            if let Some(fault) = self.faults.get_mut(name)
+                && matches!((&fault.reason, &reason), (Reason::Unknown, Reason::Byzantine(_)))
+            {
+                fault.reason = reason;
+            } else if self.faults.get(name).is_none_or(|fault| fault.strength() < Slow) {
                 let visible = self.evidence.members(any.group).find(|it| it.id == name);
                 let instance = visible.map_or("", |it| &it.instance);
                 let node = Node::new(self.evidence, &any.cluster, name, instance);

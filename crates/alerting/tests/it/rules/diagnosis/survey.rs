@@ -4,6 +4,7 @@ use super::{Fleet, MS};
 use std::time::Duration;
 use tachometer::Unregister as _;
 use tachometer::catalogue::canary::CanaryMetrics;
+use tachometer::catalogue::hotstuff2::Conduct;
 use tachometer::catalogue::raft::{
     NodeState, Outcome, RaftConditionMetrics, RaftMetrics, WriteStage,
 };
@@ -274,6 +275,27 @@ fn a_dead_validator_is_not_also_reported_as_a_node() {
     assert_eq!(faults(&survey), ["3 down"]);
     let text = survey.faults[0].diagnosis().text;
     assert!(text.starts_with("Validator 3"), "{text}");
+}
+
+#[test]
+fn a_proof_of_misbehaviour_explains_a_validator_that_does_not_vote() {
+    let mut source = scraped(MemorySource::default(), &[], 4);
+    let mut add = |labels: &[(&str, &str)], value: f64| {
+        source = std::mem::take(&mut source).with(labels, &[(285_000, value), (300_000, value)]);
+    };
+    for (instance, conduct) in
+        [("n1", Conduct::Active), ("n2", Conduct::Active), ("n3", Conduct::DoesNotVote)]
+    {
+        add(&[("__name__", "hotstuff_own_state"), ("instance", instance)], conduct.value());
+    }
+    let name = ("__name__", "hotstuff_byzantine_behaviors_total");
+    add(&[name, ("instance", "n1"), ("validator", "3"), ("kind", "invalid_signature")], 5.0);
+    let survey = survey(&source, 300_000, &Settings::default(), None, &[]).unwrap();
+    assert_eq!(faults(&survey), ["3 byzantine"]);
+    assert_eq!(
+        survey.faults[0].diagnosis().text,
+        "Validator 3 (n3) has violated the protocol: invalid signature; it does not vote."
+    );
 }
 
 #[test]
