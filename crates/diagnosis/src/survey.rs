@@ -3,9 +3,10 @@
 use crate::annotate::Diagnosis;
 use crate::checks::chain::ChainFindings;
 use crate::checks::group::GroupFindings;
-use crate::checks::node::of_process;
+use crate::checks::node::{of_process, of_replica};
 use crate::checks::shared_series::{self, Case};
 use crate::checks::symptom::Symptom;
+use crate::evidence::queries::lasting_slow_writes;
 use crate::evidence::{Evidence, Replica};
 use crate::finding::Finding;
 use crate::finding::cause::UNKNOWN;
@@ -14,11 +15,13 @@ use crate::finding::fault::{Strength, duration, percent};
 use crate::finding::merge::merge;
 use crate::reader::{Reader, run_once};
 use crate::roster::absent::{discontinuities, vanished};
-use crate::{served, unchecked};
+use crate::turnover::Turnover;
+use crate::{Run, served, unchecked};
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::time::Duration;
 use tachometer_query::bound::{BindingBudget, Reading};
+use tachometer_query::syntax::Inspect as _;
 use tachometer_query::{Labels, QueryError, Settings, Source};
 use tachometer_support::late::{MEMORY_HOURS, max_relayed_seconds};
 use tachometer_support::sort;
@@ -38,6 +41,9 @@ const PRECONDITIONS: [(&str, &str); 2] = [
         "The histogram raft_log_append_duration_seconds is missing, so a slow disk would not show.",
     ),
 ];
+
+const SLOW_ACROSS_LEADERS: &str = "The writes of a group have been slow before and after a change \
+    of leader, and it is too early to tell whether they stay so.";
 
 /// The result of [`survey`].
 #[derive(Clone, Debug)]
@@ -123,7 +129,15 @@ pub fn survey(
             doubts.insert(text);
         }
     }
-    for group in (0..evidence.groups.len()).filter(|group| !evidence.is_removed(*group)) {
+    let turnover = Turnover::read(evidence, run)?;
+    let still_slow = slow_across_leaders(evidence, run)?;
+    let mut of_removed = Vec::new();
+    for group in 0..evidence.groups.len() {
+        if evidence.is_removed(group) {
+            let down = evidence.members(group).filter(|replica| !replica.runs_elsewhere);
+            of_removed.extend(down.filter_map(|replica| of_replica(evidence, replica)));
+            continue;
+        }
         if let Some(chain) = ChainFindings::new(evidence, group) {
             let of_clients = unserved.get(&group).map(|replica| chain.explain_clients(replica));
             findings.extend(chain.all().cloned().chain(of_clients).map(|it| (it, Some(group))));
@@ -133,12 +147,19 @@ pub fn survey(
             continue;
         }
         let found = GroupFindings::new(evidence, group);
-        let of_clients = unserved.get(&group).and_then(|replica| found.explain_clients(replica));
-        findings.extend(
-            of_group(&found).into_iter().chain(of_clients).map(|finding| (finding, Some(group))),
-        );
-        doubts.extend(doubt(&found));
+        let (mut own, mut own_doubt) = (of_group(&found), doubt(&found));
+        match unserved.get(&group) {
+            Some(replica) => own.extend(found.explain_clients(replica)),
+            None => own_doubt = turnover.excuse(&found, &mut own, own_doubt),
+        }
+        if own.is_empty() && still_slow.contains(&group) {
+            doubts.insert(SLOW_ACROSS_LEADERS.to_owned());
+        }
+        findings.extend(own.into_iter().map(|finding| (finding, Some(group))));
+        doubts.extend(own_doubt);
     }
+    // A node that is down may have no group left but a removed one, which it does not affect.
+    findings.extend(of_removed.into_iter().map(|finding| (finding, None)));
     // Report a dead process only if no visible voter could be its peer, so that its whole group is
     // gone. Otherwise its group was judged above, or it has been removed from that group.
     let voters = evidence
@@ -216,6 +237,19 @@ pub fn survey(
     Ok(Survey { replicas, groups, faults, doubts: doubts.into_iter().collect(), unchecked })
 }
 
+/// Returns the groups whose writes have stayed slow through a change of leader. A leader's slow
+/// writes are a symptom only once it has had them for two windows, which a new one has not.
+fn slow_across_leaders(evidence: &Evidence, run: Run<'_>) -> Result<HashSet<usize>, QueryError> {
+    let has_changed = |replica: &&Replica| replica.leader_changes > 0.0 && replica.counts.is_none();
+    if !evidence.replicas.iter().any(|replica| has_changed(&replica)) {
+        return Ok(HashSet::new());
+    }
+    let query = lasting_slow_writes(evidence.limits.request, &evidence.roster.roles.nodes());
+    let samples = run(&evidence.interval.parse(&query)?.root().to_string())?;
+    let slow = samples.iter().filter_map(|(labels, _)| evidence.replica_of(labels));
+    Ok(slow.filter(has_changed).map(|replica| replica.group).collect())
+}
+
 /// Returns the current faults of a group's members, and the explanations of what its clients
 /// suffer.
 fn of_group(found: &GroupFindings<'_>) -> Vec<Finding> {
@@ -223,8 +257,11 @@ fn of_group(found: &GroupFindings<'_>) -> Vec<Finding> {
     // and the cause is known, or it has lagged for `TIME_TO_JOIN`. The fault may be why it has not
     // learned of its membership, or it may have lost its log, and with it that knowledge.
     let lag = |id: &str| Some(found.serving?.followers.get(id)?.lag);
+    // In a group that has never started, no node can know that it is a member.
+    let has_started = !found.replicas.values().all(|replica| replica.never_started());
     let is_ignored = |id: &str, finding: &Finding| {
-        found.replicas.get(id).is_some_and(|replica| replica.is_non_member)
+        has_started
+            && found.replicas.get(id).is_some_and(|replica| replica.is_non_member)
             && lag(id).is_none_or(|lag| lag < TIME_TO_JOIN && finding.cause == UNKNOWN)
     };
     let faulty = found.faulty.iter().filter(|(id, finding)| !is_ignored(id, finding));

@@ -184,8 +184,12 @@ fn has_stopped(evidence: &Evidence, replica: &Replica) -> Option<NodeFault> {
     // have come between the start of the process and that of its node.
     let restarting = evidence.process_of(replica).filter(|process| process.keeps_restarting());
     match replica.failure {
-        NO_FAILURE if !replica.is_stopped || evidence.is_removed(replica.group) => None,
+        NO_FAILURE if !replica.is_stopped => None,
+        NO_FAILURE if replica.runs_elsewhere && evidence.is_removed(replica.group) => None,
         NO_FAILURE if restarting.is_some() => keeps_restarting(evidence, restarting?),
+        NO_FAILURE if replica.runs_elsewhere && replica.never_started() => {
+            Some(NodeFault::NotStartedInSomeGroups)
+        }
         NO_FAILURE if replica.runs_elsewhere => Some(NodeFault::StoppedInSomeGroups),
         NO_FAILURE => Some(NodeFault::NotRunning),
         DISK_FAILURE if replica.is_stopped => Some(NodeFault::DiskFailed),

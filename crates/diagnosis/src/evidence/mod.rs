@@ -74,6 +74,8 @@ pub(crate) struct Replica {
     /// The ID of the leader that the replica follows.
     pub leader: Option<f64>,
     pub term: f64,
+    /// Whether the replica's term is known to be 0.
+    pub has_no_term: bool,
     /// Whether the replica's term and its last log index are both known to be 0.
     pub is_empty: bool,
     /// The changes of leader in the last minute, and whether there was one in the last seconds.
@@ -453,6 +455,11 @@ impl Replica {
         stalls.max_by(|a, b| a.1.longest.total_cmp(&b.1.longest)).map(|(stage, _)| stage)
     }
 
+    /// Whether this Raft replica is registered, and has not run since.
+    pub fn never_started(&self) -> bool {
+        self.is_stopped && self.has_no_term && self.stops == 0.0 && self.chain.is_none()
+    }
+
     pub fn has_slow_applies(&self) -> bool {
         self.applies.slow > 0.0 || self.stalled.contains_key("apply")
     }
@@ -500,9 +507,11 @@ impl Evidence {
         self.groups[group].iter().map(|index| &self.replicas[*index])
     }
 
-    /// Whether all replicas of a group have stopped without an error, while their nodes run others.
+    /// Whether a group has run, and all of its replicas have stopped without an error, while some of
+    /// their nodes run other groups. The other nodes are down.
     pub fn is_removed(&self, group: usize) -> bool {
-        self.members(group).all(|replica| replica.runs_elsewhere && replica.failure == 0)
+        self.members(group).all(|replica| replica.is_stopped && replica.failure == 0)
+            && self.members(group).any(|it| it.runs_elsewhere && !it.never_started())
     }
 
     /// Returns the age of a replica's series in seconds.
@@ -633,10 +642,11 @@ impl Evidence {
         peer_remainders
     }
 
-    /// Returns the number of visible replicas, and the least number of groups that they form.
+    /// Returns the number of visible replicas, and the least number of groups that they form. Groups
+    /// that have been removed do not count.
     pub fn count_replicas_and_groups(&self) -> (usize, usize) {
         let (mut replicas, mut groups) = (0.0, 0.0);
-        for group in 0..self.groups.len() {
+        for group in (0..self.groups.len()).filter(|group| !self.is_removed(*group)) {
             let (mut shares, mut most) = (0.0, 0.0);
             for replica in self.members(group).filter(|replica| replica.promoted.is_none()) {
                 let own = replica.counts.as_ref().map_or(1.0, |counts| counts.most(&["all"]));

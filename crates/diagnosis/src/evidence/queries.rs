@@ -98,6 +98,15 @@ fn quantile(quantile: f64, histogram: &str) -> String {
     quantile_of(quantile, histogram, false)
 }
 
+/// Returns a query for the replicas whose slowest writes exceed `limit`, if those of some replica of
+/// their group did so in the window before. `nodes` lists the labels that separate nodes.
+pub(crate) fn lasting_slow_writes(limit: f64, nodes: &str) -> String {
+    let [now, earlier] = [false, true].map(|is_earlier| {
+        beyond(&quantile_of(0.99, "raft_write_duration_seconds", is_earlier), limit)
+    });
+    format!("{now} and ignoring ({nodes}) {earlier}")
+}
+
 /// Returns a query for the rate of a histogram's `sum` or `count`.
 pub(crate) fn rate_in(part: &str, histogram: &str, window: &str) -> String {
     change_in("rate", part, histogram, window)
@@ -327,7 +336,9 @@ impl Evidence {
         read("raft_current_leader >= 0", |replica, _, value| replica.leader = Some(value))?;
         let empty = "raft_current_term == 0 and raft_last_log_index == 0 and raft_running == 1";
         read(empty, |replica, _, _| replica.is_empty = true)?;
-        read("raft_current_term", |replica, _, value| replica.term = value)?;
+        read("raft_current_term", |replica, _, value| {
+            (replica.term, replica.has_no_term) = (value, value == 0.0)
+        })?;
         read(&growth("raft_leader_changes_total", "1m"), |replica, _, value| {
             replica.leader_changes = value
         })?;

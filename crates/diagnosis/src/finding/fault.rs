@@ -82,6 +82,7 @@ pub(crate) enum NodeFault {
     // Faults that show in the node's own Raft series.
     NotRunning,
     StoppedInSomeGroups,
+    NotStartedInSomeGroups,
     OutOfSpace,
     DiskFailed,
     CorruptData,
@@ -146,7 +147,7 @@ impl NodeFault {
             Self::WasDown => (DOWN, Recovered),
             Self::WasUnscraped | Self::HadSilentLoop => (UNKNOWN, Recovered),
             // Groups are stopped routinely, so rank this below any other fault of the node.
-            Self::StoppedInSomeGroups => (DOWN, Undecided),
+            Self::StoppedInSomeGroups | Self::NotStartedInSomeGroups => (DOWN, Undecided),
             Self::OutOfSpace | Self::DiskFailed => (DISK, Gone),
             Self::CorruptData | Self::StateMachineFailed => (STATE_MACHINE, Gone),
             Self::FatalError => (UNKNOWN, Gone),
@@ -206,6 +207,9 @@ impl Display for NodeFault {
             }
             Self::StoppedInSomeGroups => {
                 write!(f, "has stopped in at least one of its groups, and runs in others")
+            }
+            Self::NotStartedInSomeGroups => {
+                write!(f, "has not started in at least one of its groups, and runs in others")
             }
             Self::OutOfSpace => write!(f, "refuses writes because its group has run out of space"),
             Self::DiskFailed => write!(f, "has stopped because its disk failed or is full"),

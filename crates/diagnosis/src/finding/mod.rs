@@ -140,6 +140,17 @@ impl Finding {
         Finding { strength, ..self }
     }
 
+    /// Returns the ID of the node, if this finding says only that it does not run in one group.
+    pub fn partly_stopped(&self) -> Option<&str> {
+        match &self.statement {
+            Statement::Node(
+                node,
+                NodeFault::StoppedInSomeGroups | NodeFault::NotStartedInSomeGroups,
+            ) => Some(&node.id),
+            _ => None,
+        }
+    }
+
     /// Puts the finding into words.
     pub fn text(&self) -> String {
         let sentence = self.sentence();

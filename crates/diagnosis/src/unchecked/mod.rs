@@ -3,8 +3,10 @@
 
 pub(crate) mod late;
 
+use crate::interval::Interval;
 use crate::roster::Roster;
 use crate::served::expecting;
+use crate::turnover::{lasting_stops, new_replicas};
 use crate::{Run, Samples};
 use tachometer_catalogue::served::{PROMOTED_REPLICAS, unserved_groups};
 use tachometer_catalogue::thresholds::DEFAULT_LATENCY;
@@ -144,6 +146,10 @@ fn of_groups(roster: &Roster, latency: f64, run: Run<'_>) -> Result<Vec<String>,
         sentences.extend(of_remainders(roster, run)?);
     }
     let stopped = format!("max {nodes} (raft_running{{remainder=\"\"}} and ({members})) == 0");
+    // Leave out the groups that are being created or removed.
+    let new = format!("group {nodes} {}", new_replicas(Interval::default()));
+    let changing =
+        format!("group {nodes} (raft_running unless {})", lasting_stops(Interval::default()));
     let gaps = [
         (format!("count {nodes} ({members}) < max {nodes} (raft_cluster_size)"), UNSEEN_VOTERS),
         (
@@ -155,11 +161,11 @@ fn of_groups(roster: &Roster, latency: f64, run: Run<'_>) -> Result<Vec<String>,
         (
             format!(
                 "group {nodes} ({members} unless hotstuff_own_state) unless group {nodes} (raft_serving == 1) \
-                 unless {stopped}"
+                 unless {stopped} unless {new}"
             ),
             UNSEEN_LEADER,
         ),
-        (stopped, STOPPED),
+        (format!("{stopped} unless {changing}"), STOPPED),
         (
             format!("group {nodes} ({UNDRIVEN})"),
             "a node's probe is not driven, so its loop and its peers are not checked. Start the loop, and \

@@ -11,6 +11,7 @@ mod overload;
 mod reads;
 mod recovery;
 mod survey;
+mod turnover;
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -17,7 +17,7 @@ fn survey_at(fleet: &Fleet, seconds: f64, latency: Option<Duration>) -> Survey {
     survey(&fleet.history, (seconds * 1e3) as i64, &Settings::default(), latency, &[]).unwrap()
 }
 
-fn faults(survey: &Survey) -> Vec<String> {
+pub(super) fn faults(survey: &Survey) -> Vec<String> {
     let diagnoses = survey.faults.iter().map(|fault| fault.diagnosis());
     diagnoses.map(|it| format!("{} {}", it.node.unwrap_or("-"), it.cause)).collect()
 }
@@ -76,6 +76,43 @@ fn the_evidence_for_rare_stalls_has_their_length_and_their_stage() {
     for fact in ["longest append 30", "the slowest writes spend 75 % in log_write"] {
         assert!(evidence.contains(fact), "{evidence}");
     }
+}
+
+#[test]
+#[ignore = "slow"]
+fn stalls_that_move_with_the_lead_are_never_healthy() {
+    let fleet = Fleet::new(3);
+    // One write in 50 is late, so that only the 99th percentile shows it.
+    let stall = |leader: &super::Node| {
+        leader.operations.write_duration.record_n(MS, 49);
+        leader.raft.log_append_duration.record_n(MS, 200);
+        leader.raft.log_append_duration.record(300 * MS);
+        super::causes::write(leader, &[(WriteStage::LogWrite, 300)]);
+    };
+    fleet.run(20, [true; 2], |nodes| stall(&nodes[0]));
+    assert_eq!(faults(&survey_at(&fleet, fleet.unix_seconds(), None)), ["1 disk"]);
+
+    fleet.followers.iter().for_each(|follower| follower.last_heartbeat.set(0.0));
+    let followers = ["1", "3"].map(|id| fleet.nodes[1].raft.peer(id));
+    for (id, node) in (1..).zip(&fleet.nodes) {
+        node.condition.serving.set((id == 2).into());
+        node.raft.current_leader.set(2.0);
+        node.raft.leader_changes.inc();
+    }
+    let run = |seconds, work: &dyn Fn(&super::Node)| {
+        fleet.run(seconds, [false; 2], |nodes| {
+            followers.iter().for_each(|it| it.last_heartbeat.set(fleet.unix_seconds()));
+            work(&nodes[1]);
+        });
+        survey_at(&fleet, fleet.unix_seconds(), None)
+    };
+    let moved = run(2, &stall);
+    assert!(moved.doubts.concat().contains("change of leader"), "{moved:?}");
+    let later = run(12, &stall);
+    assert!(later.doubts.concat().contains("change of leader"), "{later:?}");
+    assert_eq!(faults(&run(4, &stall)), ["2 disk"]);
+    let mended = run(16, &|leader| leader.operations.write_duration.record(MS));
+    assert_eq!((mended.faults.len(), mended.doubts), (0, vec![]));
 }
 
 #[test]
