@@ -27,7 +27,7 @@ const JUST_STOPPED: &str = "A replica has just stopped or has not started yet, w
     other groups. That is normal while its group is created or removed, and a fault if it lasts.";
 
 /// Returns the time that the creation or removal of a group may take, as a PromQL duration.
-fn grace(interval: Interval) -> String {
+pub(crate) fn grace(interval: Interval) -> String {
     format!("{}s", LONG_ABSENCE + interval.seconds.max(SHORTEST_INTERVAL))
 }
 
@@ -44,7 +44,7 @@ pub(crate) fn new_replicas(interval: Interval) -> String {
 }
 
 /// Returns a query for the replicas that have not run for the whole [`grace`] period.
-pub(crate) fn lasting_stops(interval: Interval) -> String {
+fn lasting_stops(interval: Interval) -> String {
     let grace = grace(interval);
     format!(
         "(raft_running == 0 and raft_running offset {grace} == 0 \

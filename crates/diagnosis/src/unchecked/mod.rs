@@ -6,7 +6,7 @@ pub(crate) mod late;
 use crate::interval::Interval;
 use crate::roster::Roster;
 use crate::served::expecting;
-use crate::turnover::{lasting_stops, new_replicas};
+use crate::turnover::{grace, new_replicas};
 use crate::{Run, Samples};
 use tachometer_catalogue::served::{PROMOTED_REPLICAS, unserved_groups};
 use tachometer_catalogue::thresholds::DEFAULT_LATENCY;
@@ -148,8 +148,10 @@ fn of_groups(roster: &Roster, latency: f64, run: Run<'_>) -> Result<Vec<String>,
     let stopped = format!("max {nodes} (raft_running{{remainder=\"\"}} and ({members})) == 0");
     // Leave out the groups that are being created or removed.
     let new = format!("group {nodes} {}", new_replicas(Interval::default()));
-    let changing =
-        format!("group {nodes} (raft_running unless {})", lasting_stops(Interval::default()));
+    let stays_stopped = format!(
+        "{stopped} and max {nodes} (raft_running offset {}) == 0",
+        grace(Interval::default())
+    );
     let gaps = [
         (format!("count {nodes} ({members}) < max {nodes} (raft_cluster_size)"), UNSEEN_VOTERS),
         (
@@ -165,7 +167,7 @@ fn of_groups(roster: &Roster, latency: f64, run: Run<'_>) -> Result<Vec<String>,
             ),
             UNSEEN_LEADER,
         ),
-        (format!("{stopped} unless {changing}"), STOPPED),
+        (stays_stopped, STOPPED),
         (
             format!("group {nodes} ({UNDRIVEN})"),
             "a node's probe is not driven, so its loop and its peers are not checked. Start the loop, and \
