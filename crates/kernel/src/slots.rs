@@ -127,6 +127,11 @@ impl Slots {
         }
     }
 
+    /// Lets [`count`](crate::count) work in a process that has no slots.
+    pub fn prepare_statistics(&mut self) {
+        domain().create_shared();
+    }
+
     /// Makes the scalars in `range` resident in the shared buffers, so that [sparse
     /// updates](crate::record::apply_shared) cause no page faults.
     pub fn prepare_shared(&self, SlotRange { slot, len, .. }: SlotRange) {

@@ -19,9 +19,9 @@ use std::marker::PhantomData;
 use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Weak};
-use tachometer_kernel::Statistic;
 use tachometer_kernel::record::Access;
 use tachometer_kernel::table::{Hashed, Table};
+use tachometer_kernel::{Statistic, locks};
 use tachometer_model::definition::DefinitionExt as _;
 use tachometer_support::sort::insertion_sort;
 use tachometer_support::sync::ForkLock;
@@ -214,6 +214,8 @@ fn register_family<L: Labels + 'static>(
     metric: MetricBuilder<'_>,
     field: &Field,
 ) -> Result<Box<dyn Handle>, Error> {
+    // A summary has no slots, but the engine learns of its overflow from a statistic.
+    locks::setup().prepare_statistics();
     let members = Arc::new(Members {
         summaries: Arc::downgrade(&register(&metric, field)?),
         label_names: metric.keys,

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 use tachometer::limits::{DEGRADATION_QUIET, DEGRADATION_RELAPSE};
-use tachometer::{Counter, Engine, Family, ManualClock, Registry};
+use tachometer::{Counter, Engine, Family, ManualClock, Metrics, Registry, SummaryFamily};
 use tachometer_engine::diagnostics::{Level, Part, registry_condition};
 use tachometer_engine::runtime::EngineExt as _;
 use test_support::process::isolated_stderr;
@@ -146,13 +146,34 @@ fn a_full_family_degrades_only_its_own_engine() {
     other.refresh();
     let [problem] = &problems(&full)[..] else { panic!("one problem") };
     assert!(problem.contains("overflow=\"true\" of logins_total:"), "{problem}");
-    assert!(problem.contains("`family_limit`"), "{problem}");
+    assert!(problem.contains("`family_limit`") && problem.contains("`expire_after`"), "{problem}");
     assert_eq!(problems(&other), [""; 0]);
     let count = || full.refresh().gauge_with("tachometer_degradations", &[("part", "engine")]);
     assert_eq!(count(), Ok(1.0));
     clock.advance(DEGRADATION_QUIET);
     full.refresh();
     assert_eq!((problems(&full).len(), count()), (0, Ok(0.0)));
+}
+
+#[test]
+fn a_full_summary_is_advised_only_settings_that_it_has() {
+    #[derive(Metrics)]
+    struct Store {
+        /// Rows.
+        #[metrics(labels = ["shard"], limit = 1)]
+        rows: SummaryFamily<u8>,
+    }
+    // The summary is the only metric of its process.
+    run_isolated(|| {
+        let (engine, _) = start_engine();
+        let store = Store::register(engine.registry()).unwrap();
+        store.rows.at(1).record(1.0);
+        store.rows.at(2).record(1.0);
+        engine.refresh();
+        let [problem] = &problems(&engine)[..] else { panic!("one problem") };
+        assert!(problem.contains("overflow=\"true\" of rows"), "{problem}");
+        assert!(problem.ends_with("or the family's own `limit`"), "{problem}");
+    });
 }
 
 #[test]
