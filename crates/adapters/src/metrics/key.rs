@@ -1,14 +1,21 @@
 //! A common interface to the `Key` types of `metrics` 0.24 and 0.25.
 
+use std::ops::Range;
+
 /// A metric's name and labels, as one version of `metrics` passes them.
 pub(super) trait Key: Clone + PartialEq + 'static {
+    /// Where a key's name and labels are stored. Two live keys with the same addresses are equal,
+    /// which is cheaper to check than their text.
+    type Addresses;
+
     /// Returns the precomputed hash that is stored in the key.
     fn hash(&self) -> u64;
     fn name(&self) -> &str;
     fn labels(&self) -> impl Iterator<Item = (&str, &str)>;
-    /// Whether both keys point to the same data, which is cheaper to check than comparing their
-    /// text.
-    fn is_identical(&self, other: &Self) -> bool;
+    /// Returns the addresses, which stay the same if the key is moved.
+    fn addresses(&self) -> Self::Addresses;
+    /// Whether this key is known to have `addresses`.
+    fn is_at(&self, addresses: &Self::Addresses) -> bool;
     /// Returns a copy that is cheap to clone, except before `metrics` 0.24.4.
     fn retained(&self) -> Self;
     fn into_any(self) -> AnyKey;
@@ -54,10 +61,12 @@ impl AnyKey {
 }
 
 /// Implements `Key` for the key type of the crate `$metrics`. `$variant` is the matching variant of
-/// `AnyKey`, and `$is_identical` is the function that implements `Key::is_identical`.
+/// `AnyKey`, and `$items` are the items that differ between versions.
 macro_rules! impl_key {
-    ($metrics:ident $variant:ident, $is_identical:expr) => {
+    ($metrics:ident $variant:ident, $($items:item)*) => {
         impl Key for $metrics::Key {
+            $($items)*
+
             #[inline(always)]
             fn hash(&self) -> u64 {
                 self.get_hash()
@@ -69,11 +78,6 @@ macro_rules! impl_key {
 
             fn labels(&self) -> impl Iterator<Item = (&str, &str)> {
                 $metrics::Key::labels(self).map(|label| (label.key(), label.value()))
-            }
-
-            #[inline(always)]
-            fn is_identical(&self, other: &Self) -> bool {
-                $is_identical(self, other)
             }
 
             fn retained(&self) -> Self {
@@ -102,13 +106,39 @@ trait ToRetained: Clone {
 
 impl ToRetained for metrics::Key {}
 
-impl_key!(metrics V24, have_same_addresses);
-// For 0.25, compare only the addresses of the keys themselves. Getting the address of the labels
-// can allocate in that version. Callers fall back to `==`, which in 0.25 starts by comparing the
-// addresses of the labels anyway.
-impl_key!(metrics_0_25 V25, std::ptr::eq);
+impl_key! {
+    metrics V24,
+    type Addresses = (Extent, Extent);
+
+    fn addresses(&self) -> Self::Addresses {
+        (extent(self.name().as_bytes()), extent(self.labels().as_slice()))
+    }
+
+    #[inline(always)]
+    fn is_at(&self, (name, labels): &Self::Addresses) -> bool {
+        extent(self.name().as_bytes()) == *name && extent(self.labels().as_slice()) == *labels
+    }
+}
+
+// Getting the address of the labels can allocate in 0.25. Callers fall back to `==`, which in that
+// version starts by comparing the addresses of the labels anyway.
+impl_key! {
+    metrics_0_25 V25,
+    type Addresses = ();
+
+    fn addresses(&self) {}
+
+    #[inline(always)]
+    fn is_at(&self, (): &()) -> bool {
+        false
+    }
+}
+
+/// The addresses of the start and the end of a slice.
+type Extent = Range<usize>;
 
 #[inline(always)]
-fn have_same_addresses(a: &metrics::Key, b: &metrics::Key) -> bool {
-    std::ptr::eq(a.name(), b.name()) && std::ptr::eq(a.labels().as_slice(), b.labels().as_slice())
+fn extent<T>(slice: &[T]) -> Extent {
+    let Range { start, end } = slice.as_ptr_range();
+    start.addr()..end.addr()
 }

@@ -25,15 +25,15 @@ const _: () =
 /// The table of one thread, for the metric type `M` and the key type `K`.
 ///
 /// Each key can be in one of two adjacent slots: `first_slot(key)` or `first_slot(key) ^ 1`.
-#[derive(Debug)]
-pub(super) struct Table<M, K> {
+pub(super) struct Table<M, K: Key> {
     entries: Vec<Option<CachedHandle<M, K>>>,
 }
 
-#[derive(Debug)]
-struct CachedHandle<M, K> {
+struct CachedHandle<M, K: Key> {
     recorder_id: u64,
     key: K,
+    /// Those of `key`. They are stored because `metrics` does not inline the methods of a key.
+    addresses: K::Addresses,
     handle: Weak<Stripe<M>>,
 }
 
@@ -82,7 +82,7 @@ pub(super) fn insert<M: ThreadCached<K>, K: Key>(
         let handle_key = K::from_any(&handle.0.key).filter(|handle_key| *handle_key == key);
         let key = handle_key.map_or_else(|| key.retained(), K::clone);
         let handle = Arc::downgrade(handle);
-        table.insert(CachedHandle { recorder_id, key, handle });
+        table.insert(CachedHandle { recorder_id, addresses: key.addresses(), key, handle });
     });
 }
 
@@ -150,6 +150,6 @@ impl<M, K: Key> CachedHandle<M, K> {
     fn matches(&self, recorder_id: u64, key: &K) -> bool {
         self.recorder_id == recorder_id
             && self.key.hash() == key.hash()
-            && (self.key.is_identical(key) || self.key == *key)
+            && (key.is_at(&self.addresses) || self.key == *key)
     }
 }
