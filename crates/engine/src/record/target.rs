@@ -157,7 +157,7 @@ pub(crate) trait Record: Sized {
         match self.storage() {
             Storage::Hdr(scale) => update_duration(self, scale, duration, n),
             Storage::Exact(buckets) => {
-                self.update(Observation::new(buckets, duration.as_secs_f64(), n));
+                self.update(Observation::of_duration(buckets, duration, n));
             }
             Storage::Scalar => count_rejected(self, n),
         }

@@ -1,6 +1,5 @@
 //! `Timing`: a histogram of durations, with or without exact bounds.
 
-use super::float::series::FloatSeries;
 use super::methods::prelude::*;
 use super::target::Change;
 use super::timer::{Stopwatch, TimerTarget};
@@ -97,7 +96,7 @@ impl Timing {
     pub(super) fn target(&self) -> TimingRef<'_> {
         match &self.0 {
             TimingStorage::Nanoseconds(histogram) => TimingRef::Nanoseconds(histogram),
-            TimingStorage::Exact(histogram) => TimingRef::Exact(histogram.target()),
+            TimingStorage::Exact(histogram) => TimingRef::Exact(histogram),
         }
     }
 
@@ -113,7 +112,7 @@ impl Timing {
 #[derive(Clone, Copy)]
 pub(super) enum TimingRef<'a> {
     Nanoseconds(&'a Histogram),
-    Exact(&'a FloatSeries),
+    Exact(&'a FloatHistogram),
 }
 
 impl Record for TimingRef<'_> {
@@ -121,7 +120,7 @@ impl Record for TimingRef<'_> {
     fn update(self, change: impl Change) {
         match self {
             TimingRef::Nanoseconds(histogram) => histogram.update(change),
-            TimingRef::Exact(series) => series.update(change),
+            TimingRef::Exact(histogram) => histogram.target().update(change),
         }
     }
 
@@ -129,7 +128,7 @@ impl Record for TimingRef<'_> {
     fn storage(&self) -> Storage {
         match self {
             TimingRef::Nanoseconds(_) => Storage::Hdr(DurationScale::NANOSECONDS),
-            TimingRef::Exact(series) => series.storage(),
+            TimingRef::Exact(histogram) => histogram.target().storage(),
         }
     }
 
@@ -137,14 +136,14 @@ impl Record for TimingRef<'_> {
     fn record_duration(self, duration: Duration, n: u64) {
         /// Not always inlined, so that it need not take registers from the other case.
         #[inline]
-        fn record_exactly(series: &FloatSeries, duration: Duration, n: u64) {
-            series.observe(duration.as_secs_f64(), n);
+        fn record_exactly(histogram: &FloatHistogram, duration: Duration, n: u64) {
+            histogram.target().record_duration(duration, n);
         }
         match self {
             TimingRef::Nanoseconds(histogram) => {
                 histogram.record_n(DurationScale::NANOSECONDS.value(duration), n);
             }
-            TimingRef::Exact(series) => record_exactly(series, duration, n),
+            TimingRef::Exact(histogram) => record_exactly(histogram, duration, n),
         }
     }
 
@@ -152,12 +151,12 @@ impl Record for TimingRef<'_> {
     fn record_nanos(self, nanos: u64, n: u64) {
         /// Out of line, so that it takes no registers from the other case.
         #[inline(never)]
-        fn record_exactly(series: &FloatSeries, nanos: u64, n: u64) {
-            series.record_nanos(nanos, n);
+        fn record_exactly(histogram: &FloatHistogram, nanos: u64, n: u64) {
+            histogram.target().record_nanos(nanos, n);
         }
         match self {
             TimingRef::Nanoseconds(histogram) => histogram.record_n(nanos, n),
-            TimingRef::Exact(series) => record_exactly(series, nanos, n),
+            TimingRef::Exact(histogram) => record_exactly(histogram, nanos, n),
         }
     }
 }
@@ -171,14 +170,14 @@ impl Target for TimingRef<'_> {
     ) -> Option<T> {
         match self {
             TimingRef::Nanoseconds(histogram) => histogram.with_series(if_missing, f),
-            TimingRef::Exact(series) => series.with_series(if_missing, f),
+            TimingRef::Exact(histogram) => histogram.target().with_series(if_missing, f),
         }
     }
 
     fn unregister(self) {
         match self {
             TimingRef::Nanoseconds(histogram) => histogram.unregister(),
-            TimingRef::Exact(series) => Target::unregister(series),
+            TimingRef::Exact(histogram) => histogram.unregister(),
         }
     }
 }

@@ -104,9 +104,16 @@ pub fn try_observe_with_hdr(
         leave(buffer, 0);
         return false;
     }
-    scalars::add(buffer, counter as usize, 1);
     scalars::add_float(buffer, slot as usize, value);
-    record(buffer, hdr_slot, rounded, 1, 0);
+    let is_recorded = try_record_fast(buffer, hdr_slot, rounded, 1);
+    // The counter comes last. Its address takes longest to compute, and a CPU may hold back each
+    // later load until it knows that address.
+    scalars::add(buffer, counter as usize, 1);
+    if is_recorded {
+        leave(buffer, 0);
+    } else {
+        record_slow(hdr_slot, rounded, 1, 0);
+    }
     true
 }
 

@@ -87,8 +87,15 @@ impl Bounds {
     /// there is no such bound or `value` is NaN.
     #[inline(always)]
     pub fn bucket(&self, value: f64) -> usize {
+        self.bucket_near(value, value)
+    }
+
+    /// Like [`Bounds::bucket`], but reads the table at `estimate`, which must not exceed `value`.
+    /// The CPU can then read it while it is still computing `value`.
+    #[inline(always)]
+    pub(super) fn bucket_near(&self, estimate: f64, value: f64) -> usize {
         let last = self.entries.len() as i64 - 1;
-        let index = (key(value, self.shift) - self.first_key).max(0).min(last);
+        let index = (key(estimate, self.shift) - self.first_key).max(0).min(last);
         let Entry { start, candidates: [first, second] } = self.entries[index as usize];
         if value <= second {
             start + 1 - usize::from(value <= first)

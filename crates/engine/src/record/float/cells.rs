@@ -13,12 +13,17 @@ use crate::record::current_trace::TraceIds;
 use crate::record::target::Change;
 use crate::registry::allocation::{NO_HDR_SLOT, Place};
 use std::iter::once;
+use std::time::Duration;
 use tachometer_kernel::record::{
     FastAccess, SparseAccess, TracedValue, Update, try_observe, try_observe_with_hdr,
 };
 use tachometer_kernel::sync::fork_lock::ForkLock;
 use tachometer_model::definition::DefinitionExt as _;
 use tachometer_support::sorted_map::SortedMap;
+
+const NANOS_PER_SECOND: f64 = 1e9;
+/// A product with this is never above the quotient by [`NANOS_PER_SECOND`], however it is rounded.
+const LESS_THAN_A_NANOSECOND: f64 = 1e-9_f64.next_down();
 
 /// What all series of a float histogram have in common.
 #[derive(Debug)]
@@ -69,6 +74,8 @@ impl ExactBuckets {
 pub(crate) struct Observation {
     buckets: &'static ExactBuckets,
     value: f64,
+    /// At most `value`, and close to it; see [`Bounds::bucket_near`].
+    estimate: f64,
     /// `value` in the unit of the HDR histogram, if that can hold it.
     rounded: Option<u64>,
     n: u64,
@@ -77,22 +84,39 @@ pub(crate) struct Observation {
 impl Observation {
     #[inline(always)]
     pub(crate) fn new(buckets: &'static ExactBuckets, value: f64, n: u64) -> Observation {
-        Observation { buckets, value, rounded: round(value * buckets.scale), n }
+        Observation { buckets, value, estimate: value, rounded: round(value * buckets.scale), n }
+    }
+
+    /// Records `duration` in seconds.
+    #[inline(always)]
+    pub(crate) fn of_duration(buckets: &'static ExactBuckets, duration: Duration, n: u64) -> Self {
+        let value = duration.as_secs_f64();
+        // The HDR histogram normally stores nanoseconds, which need no rounding.
+        let rounded = if buckets.scale == NANOS_PER_SECOND && duration.as_secs() <= u32::MAX.into()
+        {
+            Some(duration.as_nanos() as u64)
+        } else {
+            round_slowly(value * buckets.scale)
+        };
+        Observation { buckets, value, estimate: value, rounded, n }
     }
 
     /// Records the reading of a timer, in seconds.
+    ///
+    /// The CPU cannot begin this before the clock is read, and the next read waits for it. So as
+    /// little as possible depends on the division.
     #[inline(always)]
     pub(crate) fn of_nanos(buckets: &'static ExactBuckets, nanos: u64, n: u64) -> Observation {
-        const NANOS_PER_SECOND: f64 = 1e9;
-        // The HDR histogram normally stores nanoseconds, so it need not wait for the division. A
-        // signed integer is quicker to convert.
-        if buckets.scale == NANOS_PER_SECOND
-            && let Ok(signed) = i64::try_from(nanos)
-        {
-            let value = signed as f64 / NANOS_PER_SECOND;
-            return Observation { buckets, value, rounded: Some(nanos), n };
+        // A signed integer is quicker to convert, and holds 292 years.
+        let signed = nanos as i64;
+        if buckets.scale != NANOS_PER_SECOND || signed < 0 {
+            let value = seconds_slowly(nanos);
+            let rounded = round_slowly(value * buckets.scale);
+            return Observation { buckets, value, estimate: value, rounded, n };
         }
-        Observation::new(buckets, nanos as f64 / NANOS_PER_SECOND, n)
+        let value = signed as f64 / NANOS_PER_SECOND;
+        let estimate = signed as f64 * LESS_THAN_A_NANOSECOND;
+        Observation { buckets, value, estimate, rounded: Some(nanos), n }
     }
 
     /// Returns the offset of the value's bucket from the first slot, and the value for the HDR
@@ -100,7 +124,7 @@ impl Observation {
     #[inline(always)]
     fn offset_and_rounded(&self, place: Place) -> (u16, Option<u64>) {
         let rounded = self.rounded.filter(|_| place.hdr_slot != NO_HDR_SLOT);
-        (bucket_offset(&self.buckets.bounds, self.value), rounded)
+        (offset_of(self.buckets.bounds.bucket_near(self.estimate, self.value)), rounded)
     }
 }
 
@@ -124,7 +148,9 @@ impl Change for Observation {
     #[inline(always)]
     fn try_apply(&self, place: Place) -> bool {
         if self.n != 1 {
-            return FastAccess::try_enter().is_some_and(|access| self.try_apply_in(&access, place));
+            // A closure might not be inlined, and would then force the observation into memory.
+            let Some(access) = FastAccess::try_enter() else { return false };
+            return self.try_apply_in(&access, place);
         }
         let (offset, rounded) = self.offset_and_rounded(place);
         self.buckets.cells(place).try_add(offset, self.value, rounded)
@@ -162,7 +188,7 @@ impl BucketCells {
     /// the caller must apply the [updates](Self::updates).
     #[inline(always)]
     pub(crate) fn try_observe(self, bounds: &Bounds, value: f64) -> bool {
-        self.try_add(bucket_offset(bounds, value), value, self.to_hdr_value(value))
+        self.try_add(offset_of(bounds.bucket(value)), value, self.to_hdr_value(value))
     }
 
     #[inline(always)]
@@ -251,12 +277,12 @@ impl BucketCells {
     }
 }
 
-/// Returns the distance from the slot of the sum to that of the bucket of `value`.
+/// Returns the distance from the slot of the sum to that of the bucket with this index.
 #[inline(always)]
-fn bucket_offset(bounds: &Bounds, value: f64) -> u16 {
+fn offset_of(bucket: usize) -> u16 {
     // The cast is lossless, because a histogram with too many buckets for a `u16` is never given
     // slots.
-    (bounds.bucket(value) + 1) as u16
+    (bucket + 1) as u16
 }
 
 /// Rounds `exact` for an HDR histogram; see [`BucketCells::to_hdr_value`].
@@ -273,6 +299,21 @@ fn round(exact: f64) -> Option<u64> {
     }
     let doubled = (bits << 11 | 1 << 63) >> (62 - exponent);
     Some(doubled.div_ceil(2))
+}
+
+/// Like [`round`], for a caller that rarely needs it.
+#[cold]
+#[inline(never)]
+fn round_slowly(exact: f64) -> Option<u64> {
+    round(exact)
+}
+
+/// Converts `nanos` to seconds. If this were inlined, the compiler would use its slower conversion
+/// for signed integers too.
+#[cold]
+#[inline(never)]
+fn seconds_slowly(nanos: u64) -> f64 {
+    nanos as f64 / NANOS_PER_SECOND
 }
 
 /// Rounds `exact`, if it is less than 2⁸ and changes by at most 0.2 %.
@@ -307,6 +348,36 @@ mod tests {
         // These values are negative, too small to round accurately, too large, or not finite.
         for value in [-1e-12, -3.0, 1e-12, 1.5e-9, 1e10, f64::INFINITY, f64::NAN] {
             assert_eq!(cells.to_hdr_value(value), None, "{value}");
+        }
+    }
+
+    #[test]
+    fn a_duration_is_recorded_like_its_seconds() {
+        // Powers of two are where the key of a value changes, and a wrong estimate would show.
+        let powers = (-9..34).map(|exponent| 2_f64.powi(exponent));
+        let bounds = Vec::from_iter(powers.flat_map(|power| [power.next_down(), power]));
+        for scale in [NANOS_PER_SECOND, 1.0] {
+            let buckets = Box::leak(Box::new(ExactBuckets { bounds: Bounds::new(&bounds), scale }));
+            let recorded = |it: Observation| it.offset_and_rounded(Place { slot: 0, hdr_slot: 2 });
+            for at_bound in bounds.iter().map(|bound| (bound * NANOS_PER_SECOND) as u64) {
+                for nanos in [at_bound - 1, at_bound, at_bound + 1, at_bound - at_bound / (1 << 53)]
+                {
+                    let duration = Duration::from_nanos(nanos);
+                    for (observation, seconds) in [
+                        (Observation::of_nanos(buckets, nanos, 1), nanos as f64 / NANOS_PER_SECOND),
+                        (Observation::of_duration(buckets, duration, 1), duration.as_secs_f64()),
+                    ] {
+                        assert_eq!(observation.value, seconds);
+                        let (offset, rounded) = recorded(observation);
+                        let below = bounds.iter().filter(|bound| **bound < seconds).count();
+                        assert_eq!(usize::from(offset), below + 1, "{nanos}");
+                        // A float holds every number of nanoseconds up to several days.
+                        if nanos < 1 << 50 {
+                            assert_eq!(rounded, round(seconds * scale), "{nanos}");
+                        }
+                    }
+                }
+            }
         }
     }
 
