@@ -57,9 +57,21 @@ impl RawHandle {
         Self::new(guard.route(), Metadata::with_guard(guard))
     }
 
+    /// Like [`RawHandle::bound`], but leaves the route for the first update to bind. Such a handle
+    /// must not be [resolved](Self::resolve).
+    #[inline]
+    pub(crate) fn looked_up(guard: SlotGuard) -> Self {
+        Self::new(Route::UNBOUND, Metadata::with_guard(guard))
+    }
+
     /// Returns a handle whose updates are discarded.
     pub(crate) fn discarding(kind: Kind) -> Self {
-        Self::new(discard_route(kind), Metadata::declared("", ""))
+        Self::of_sink(discard_route(kind))
+    }
+
+    /// Returns a handle whose updates go to the sink of `route`, which is never freed.
+    pub(crate) fn of_sink(route: Route) -> Self {
+        Self::new(route, Metadata::declared("", ""))
     }
 
     /// Unregisters the series, unless the handle is a `static`.
@@ -85,6 +97,11 @@ impl RawHandle {
 
     pub(crate) fn unit(&self) -> Unit {
         self.metadata.guard().map_or_else(|| self.metadata.unit(), |guard| guard.definition().unit)
+    }
+
+    #[inline(always)]
+    pub(crate) fn binding(&self) -> &Binding {
+        &self.binding
     }
 
     /// The current route, which may be unbound or diverted.
@@ -199,7 +216,8 @@ impl RawHandle {
         Self::new(route, self.metadata.for_series())
     }
 
-    /// Clones the handle, which the caller must have [resolved](Self::resolve).
+    /// Clones the handle, which the caller must have [resolved](Self::resolve) unless it has a guard.
+    #[inline]
     pub(crate) fn duplicate(&self) -> RawHandle {
         Self::new(self.route(), self.metadata.clone())
     }

@@ -80,6 +80,7 @@ impl Metadata {
         metadata
     }
 
+    #[inline]
     pub(super) fn with_guard(guard: SlotGuard) -> Metadata {
         Metadata {
             bits: 1 << HAS_GUARD.shift,
@@ -163,6 +164,7 @@ impl Metadata {
     }
 
     /// Returns a clone of the slot guard, if there is one.
+    #[inline]
     pub(super) fn guard(&self) -> Option<SlotGuard> {
         self.borrow_guard().as_deref().cloned()
     }
@@ -189,14 +191,17 @@ unsafe fn text(start: *const u8, len: u32) -> &'static str {
 }
 
 impl Clone for Metadata {
+    #[inline]
     fn clone(&self) -> Metadata {
-        let name_or_guard =
-            self.guard().map_or(self.name_or_guard, |guard| guard.into_raw().cast());
-        Metadata { bits: self.bits, name_or_guard, help_or_location: self.help_or_location }
+        let Metadata { bits, name_or_guard, help_or_location } = *self;
+        // The clone owns this reference, which has the same pointer.
+        std::mem::forget(self.guard());
+        Metadata { bits, name_or_guard, help_or_location }
     }
 }
 
 impl Drop for Metadata {
+    #[inline]
     fn drop(&mut self) {
         if self.has_guard() {
             // SAFETY: `HAS_GUARD` is set, so `name_or_guard` comes from `SlotGuard::into_raw`. The

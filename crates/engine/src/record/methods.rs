@@ -15,7 +15,7 @@ pub(crate) mod prelude {
     };
     pub(crate) use crate::record::counter::whole_count;
     pub(crate) use crate::record::float::cells::Observation;
-    pub(crate) use crate::record::float::handles::warn_invalid;
+    pub(crate) use crate::record::float::counter::warn_invalid;
     pub(crate) use crate::record::guard::GaugeGuard;
     pub(crate) use crate::record::integer::Integer;
     pub(crate) use crate::record::sampled::SampledTimer;
@@ -392,7 +392,7 @@ macro_rules! timing_methods {
             let target = self.shared_target();
             match target.storage() {
                 Storage::Exact(buckets) => target.update_each(durations, |duration| {
-                    Observation::new(buckets, duration.as_secs_f64(), 1)
+                    Observation::of_duration(buckets, *duration, 1)
                 }),
                 _ => target.update_each(durations, |duration| {
                     let value = u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX);

@@ -1,7 +1,7 @@
 //! Binds a metric to storage: finds or creates its series, and returns their slots, which are their
 //! positions in each thread's storage.
 
-use super::allocation::{Allocation, class_of};
+use super::allocation::{Allocation, class_of, is_float};
 use super::labels::check_and_sort;
 use super::registration::Flag;
 use super::series_labels::{SeriesLabels, as_strs};
@@ -161,7 +161,11 @@ impl Registry {
                 // Otherwise a family or an adapter that shares the series could expire it as idle.
                 std::mem::ManuallyDrop::new(guard).route()
             }
-            Err(error) => self.reject(definition, combinations.len().max(1), error).route(),
+            Err(error) => {
+                let route = self.reject(definition, combinations.len().max(1), error).route();
+                // The slot counts updates, so the fast path must not add floats to it.
+                if is_float(definition.kind) { route.into_sink() } else { route }
+            }
         }
     }
 

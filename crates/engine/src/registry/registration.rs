@@ -199,6 +199,7 @@ impl Registration {
         }
     }
 
+    #[inline]
     pub(super) fn notifies_scope(&self) -> bool {
         match &self.content {
             Content::Series { notifies_scope, .. } => notifies_scope.load(Ordering::Relaxed),
@@ -285,15 +286,25 @@ pub struct SlotGuard {
 
 impl Drop for SlotGuard {
     #[allow(unsafe_code)]
+    #[inline]
     fn drop(&mut self) {
-        let registration = &self.registration;
-        let scope = if registration.notifies_scope() { registration.scope.clone() } else { None };
         // SAFETY: the field is not used again.
-        unsafe { ManuallyDrop::drop(&mut self.registration) };
-        // Notify the scope after the drop, so that the resulting sweep sees one holder fewer.
-        if let Some(scope) = scope {
-            scope.notify_handle_dropped();
+        let registration = unsafe { ManuallyDrop::take(&mut self.registration) };
+        if registration.notifies_scope() {
+            drop_and_notify(registration);
         }
+    }
+}
+
+/// Drops a handle's reference, and tells its scope. Out of line, so that the code of other drops
+/// stays small.
+#[inline(never)]
+fn drop_and_notify(registration: Arc<Registration>) {
+    let scope = registration.scope.clone();
+    drop(registration);
+    // Notify the scope after the drop, so that the resulting sweep sees one holder fewer.
+    if let Some(scope) = scope {
+        scope.notify_handle_dropped();
     }
 }
 
@@ -455,6 +466,7 @@ impl SlotGuard {
     }
 
     /// Converts this into a non-null pointer, aligned like a `usize`, that keeps holding the slot.
+    #[inline]
     pub fn into_raw(self) -> *const () {
         Arc::as_ptr(&ManuallyDrop::new(self).registration).cast()
     }

@@ -46,6 +46,14 @@ impl FoundSeries {
     }
 
     #[inline]
+    fn into_float_counter(self) -> RawHandle {
+        match &self.guard {
+            Some(guard) if self.is_rejected => RawHandle::of_sink(guard.route().into_sink()),
+            _ => self.into_raw(Kind::FloatCounter),
+        }
+    }
+
+    #[inline]
     fn into_float(self) -> FloatHandle {
         FloatHandle::bound(match self.guard {
             Some(guard) if self.is_rejected => FloatSeries::rejected(guard.slot() as u32),
@@ -74,7 +82,7 @@ elements! {
     Gauge: Gauge, |series| Gauge::from_raw(series.into_raw(Kind::Gauge));
     IntGauge: Gauge, |series| IntGauge(Gauge::from_series(series));
     Histogram: Histogram, |series| Histogram::from_raw(series.into_raw(Kind::Histogram));
-    FloatCounter: FloatCounter, |series| FloatCounter(series.into_float());
+    FloatCounter: FloatCounter, |series| FloatCounter { raw: series.into_float_counter() };
     FloatHistogram: FloatHistogram, |series| FloatHistogram(series.into_float());
     IntHistogram: FloatHistogram, |series| IntHistogram(series.into_float());
 }

@@ -1,10 +1,13 @@
 //! Families of float metrics.
 
-use super::handles::{FloatCounter, FloatHistogram};
+use super::counter::FloatCounter;
+use super::handles::FloatHistogram;
 use super::series::{FloatHandle, FloatSeries};
 use crate::record::family::element::Element;
 use crate::record::family::table::SeriesTable;
+use crate::record::handle::RawHandle;
 use crate::record::label_values::with_packed;
+use crate::registry::SlotGuard;
 use std::fmt;
 use std::marker::PhantomData;
 
@@ -14,22 +17,22 @@ use std::marker::PhantomData;
 #[allow(private_interfaces, reason = "other crates cannot construct the argument")]
 pub trait FloatMetric: Element + Clone + Send + Sync + 'static {
     #[doc(hidden)]
-    fn from_handle(handle: FloatHandle) -> Self;
+    fn looked_up(table: &SeriesTable, guard: SlotGuard) -> Self;
 }
 
 #[allow(private_interfaces)]
 impl FloatMetric for FloatCounter {
     #[inline]
-    fn from_handle(handle: FloatHandle) -> Self {
-        FloatCounter(handle)
+    fn looked_up(_: &SeriesTable, guard: SlotGuard) -> Self {
+        FloatCounter { raw: RawHandle::looked_up(guard) }
     }
 }
 
 #[allow(private_interfaces)]
 impl FloatMetric for FloatHistogram {
     #[inline]
-    fn from_handle(handle: FloatHandle) -> Self {
-        FloatHistogram(handle)
+    fn looked_up(table: &SeriesTable, guard: SlotGuard) -> Self {
+        FloatHistogram(FloatHandle::bound(FloatSeries::looked_up(guard, table.buckets)))
     }
 }
 
@@ -76,7 +79,7 @@ impl<M: FloatMetric> FloatFamily<M> {
     #[inline]
     pub fn at(&self, values: &[impl AsRef<str>]) -> M {
         let guard = with_packed(values, |values| self.table.family.acquire(values, None));
-        M::from_handle(FloatHandle::bound(FloatSeries::looked_up(guard, self.table.buckets)))
+        M::looked_up(&self.table, guard)
     }
 
     /// Removes a series, and returns whether it existed; see

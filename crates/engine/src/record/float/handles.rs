@@ -1,16 +1,21 @@
-//! The handles of float metrics.
+//! The handles of float histograms.
 
 use super::series::{Declaration, FloatHandle, FloatSeries};
-use crate::logging::warn_once;
+use crate::record::handle::RawHandle;
 use crate::record::methods::prelude::*;
 use crate::record::timer::{Stopwatch, TimerTarget};
 use crate::registry::SlotGuard;
-use crate::{Error, Kind};
-use std::sync::atomic::AtomicBool;
+use crate::{Error, FloatCounter, Kind};
 
 /// Defines what each handle that wraps a [`FloatHandle`] has beside the methods of its kind.
 macro_rules! float_handle {
     () => {
+        /// Creates a handle for use in a `static`, with the given inclusive upper bounds; see
+        /// [`Counter::new`](crate::Counter::new).
+        pub const fn new(name: &'static str, help: &'static str, bounds: &'static [f64]) -> Self {
+            Self(FloatHandle::declared(Declaration { name, help, bounds }))
+        }
+
         /// Registers a `static` handle immediately, so that its series is exported before its
         /// first use.
         ///
@@ -26,54 +31,12 @@ macro_rules! float_handle {
         pub(crate) fn target(&self) -> &FloatSeries {
             self.0.series()
         }
-    };
-    (histogram) => {
-        /// Creates a handle for use in a `static`, with the given inclusive upper bounds; see
-        /// [`Counter::new`](crate::Counter::new).
-        pub const fn new(name: &'static str, help: &'static str, bounds: &'static [f64]) -> Self {
-            Self(FloatHandle::declared(Declaration { name, help, bounds: Some(bounds) }))
-        }
-
-        float_handle!();
 
         #[inline(always)]
         fn shared_target(&self) -> &FloatSeries {
             self.target()
         }
     };
-}
-
-/// A total that only increases and can have a fraction, such as an amount of money or of CPU time.
-///
-/// Like a [`Counter`](crate::Counter), it is consistent with the other metrics in a snapshot, and
-/// its updates join the thread's open [group](crate::group). Each thread adds up its own part of
-/// the total, so floating-point rounding happens separately for each thread.
-///
-/// ```
-/// let registry = tachometer::Registry::new();
-/// let spent = registry.metric("spent_euros_total", "Money spent.").float_counter()?;
-/// spent.add(0.25);
-/// assert_eq!(spent.value(), 0.25);
-/// # Ok::<(), tachometer::Error>(())
-/// ```
-#[derive(Clone, Debug)]
-pub struct FloatCounter(pub(crate) FloatHandle);
-
-impl FloatCounter {
-    /// Creates a handle for use in a `static`; see [`Counter::new`](crate::Counter::new).
-    pub const fn new(name: &'static str, help: &'static str) -> Self {
-        FloatCounter(FloatHandle::declared(Declaration { name, help, bounds: None }))
-    }
-
-    float_handle!();
-    float_counter_methods!([&]);
-}
-
-#[cold]
-pub(crate) fn warn_invalid(value: f64) {
-    static WARNED: AtomicBool = AtomicBool::new(false);
-    let advice = "use a gauge for a value that can decrease";
-    warn_once(&WARNED, format_args!("a float counter ignored {value}; {advice}"));
 }
 
 /// A distribution of `f64` values, which may be negative, with exact counts at the bounds that it
@@ -104,7 +67,7 @@ pub(crate) fn warn_invalid(value: f64) {
 pub struct FloatHistogram(pub(crate) FloatHandle);
 
 impl FloatHistogram {
-    float_handle!(histogram);
+    float_handle!();
     float_histogram_methods!([&] &Self, Stopwatch<&Self>, SampledTimer<'_, &Self>, use<>);
 }
 
@@ -141,7 +104,7 @@ impl TimerTarget for &FloatHistogram {
 pub struct IntHistogram(pub(crate) FloatHandle);
 
 impl IntHistogram {
-    float_handle!(histogram);
+    float_handle!();
     int_histogram_methods!([&]);
 }
 
@@ -149,7 +112,7 @@ impl SlotGuard {
     /// Converts this slot to a handle, or returns `None` if it is not a float counter.
     pub fn into_float_counter(self) -> Option<FloatCounter> {
         let is_counter = self.definition().kind == Kind::FloatCounter;
-        is_counter.then(|| FloatCounter(FloatHandle::bound(FloatSeries::of(self))))
+        is_counter.then(|| FloatCounter { raw: RawHandle::bound(self) })
     }
 
     /// Converts this slot to a handle, or returns `None` if it is not a float histogram.

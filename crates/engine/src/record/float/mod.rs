@@ -6,6 +6,7 @@
 
 pub(crate) mod bounds;
 pub(crate) mod cells;
+pub(crate) mod counter;
 pub(crate) mod family;
 pub(crate) mod handles;
 mod register;

@@ -1,12 +1,14 @@
 //! Registers float metrics, alone and as fields of a bundle.
 
+use super::counter::FloatCounter;
 use super::family::{FloatFamily, FloatMetric};
-use super::handles::{FloatCounter, FloatHistogram, IntHistogram};
+use super::handles::{FloatHistogram, IntHistogram};
 use super::series::{FloatHandle, FloatSeries};
 use crate::declaration::Label;
 use crate::limits::MAX_BUCKETS;
 use crate::record::builder::register_slot;
 use crate::record::family::table::SeriesTable;
+use crate::record::handle::RawHandle;
 use crate::time::clock;
 use crate::{Buckets, BundleField, Error, Kind, MetricBuilder, Unit};
 use tachometer_model::definition::{DefinitionExt as _, check_float_bounds};
@@ -19,7 +21,7 @@ impl MetricBuilder<'_> {
     /// unit, so it is also an error to set a scaled unit such as [`Unit::Nanoseconds`].
     pub fn float_counter(self) -> Result<FloatCounter, Error> {
         let guard = register_slot(self.check_float_settings(&[])?, Kind::FloatCounter)?;
-        Ok(FloatCounter(FloatHandle::bound(FloatSeries::of(guard))))
+        Ok(FloatCounter { raw: RawHandle::bound(guard) })
     }
 
     /// Registers a histogram of `f64` values with the given inclusive upper bounds. `+Inf` is

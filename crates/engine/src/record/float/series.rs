@@ -1,27 +1,28 @@
-//! The series behind the handle of a float metric, and the registration of a `static` one.
+//! The series behind the handle of a float histogram, and the registration of a `static` one.
 
 use super::cells::ExactBuckets;
-use super::route::Route;
+use super::route;
 use crate::record::builder::register_slot;
 use crate::record::late::Late;
 use crate::record::target::{Change, IfMissing, Record, Storage, Target, update_at};
 use crate::registry::SlotGuard;
 use crate::registry::allocation::{NO_HDR_SLOT, Place};
 use crate::{Definition, Error, Kind, Registry, Unit};
+use tachometer_kernel::binding::{Binding, Route};
 use tachometer_kernel::record::Update;
 use tachometer_kernel::slots::SINK;
 use tachometer_kernel::sync::reentrancy::Busy;
 use tachometer_model::definition::DefinitionExt as _;
 
-/// One series of a float counter or histogram.
-#[derive(Clone, Debug)]
+/// One series of a float histogram.
+#[derive(Debug)]
 pub(crate) struct FloatSeries {
-    route: Route,
+    binding: Binding,
     hdr_slot: u32,
-    /// `None` for a counter, and if there is no `guard`.
+    /// `None` if there is no `guard`.
     buckets: Option<&'static ExactBuckets>,
     /// Keeps the series' storage allocated. If the metric has no storage for floats, this is the
-    /// slot of a counter of its updates, and `route` stays unused.
+    /// slot of a counter of its updates, and `binding` stays unbound.
     guard: Result<SlotGuard, u32>,
 }
 
@@ -29,35 +30,33 @@ pub(crate) struct FloatSeries {
 static DISCARDING: FloatSeries = FloatSeries::rejected(SINK as u32);
 
 impl FloatSeries {
-    /// `buckets` are those of a histogram.
     #[inline]
     pub(crate) fn new(guard: SlotGuard, buckets: Option<&'static ExactBuckets>) -> FloatSeries {
-        FloatSeries { route: Route::to(&guard), ..FloatSeries::looked_up(guard, buckets) }
+        let binding = Binding::new(Route::new(guard.slot(), 0));
+        FloatSeries { binding, ..FloatSeries::looked_up(guard, buckets) }
     }
 
     /// Like [`FloatSeries::new`], for a series whose first update must not be lost to a removal.
     #[inline]
     pub(super) fn looked_up(guard: SlotGuard, buckets: Option<&'static ExactBuckets>) -> Self {
         FloatSeries {
-            route: Route::unused(),
+            binding: Binding::new(Route::UNBOUND),
             hdr_slot: guard.hdr_slot(),
             buckets,
             guard: Ok(guard),
         }
     }
 
-    /// Returns the series of a float metric that was just registered.
+    /// Returns the series of a float histogram that was just registered.
     pub(super) fn of(guard: SlotGuard) -> FloatSeries {
-        let definition = guard.definition();
-        let buckets =
-            (definition.kind == Kind::FloatHistogram).then(|| ExactBuckets::of(definition));
-        FloatSeries::new(guard, buckets)
+        let buckets = ExactBuckets::of(guard.definition());
+        FloatSeries::new(guard, Some(buckets))
     }
 
     /// Returns a series that only counts its updates, in the integer counter in `slot`.
     pub(crate) const fn rejected(slot: u32) -> FloatSeries {
         FloatSeries {
-            route: Route::unused(),
+            binding: Binding::new(Route::UNBOUND),
             hdr_slot: NO_HDR_SLOT,
             buckets: None,
             guard: Err(slot),
@@ -68,7 +67,7 @@ impl FloatSeries {
     #[inline(always)]
     pub(super) fn settle(&self) {
         if let Ok(guard) = &self.guard {
-            self.route.settle(guard);
+            route::settle(&self.binding, guard);
         }
     }
 
@@ -76,8 +75,19 @@ impl FloatSeries {
     #[inline(never)]
     fn update_slowly(&self, change: impl Change) {
         match &self.guard {
-            Ok(guard) => self.route.apply(guard, &change),
+            Ok(guard) => route::apply(&self.binding, guard, &change),
             Err(slot) => update_at(Place::of(*slot), |slot| Update::Add { slot, n: 1 }),
+        }
+    }
+}
+
+impl Clone for FloatSeries {
+    #[inline]
+    fn clone(&self) -> FloatSeries {
+        FloatSeries {
+            binding: Binding::new(self.binding.load()),
+            guard: self.guard.clone(),
+            ..*self
         }
     }
 }
@@ -85,7 +95,8 @@ impl FloatSeries {
 impl Record for &FloatSeries {
     #[inline(always)]
     fn update(self, change: impl Change) {
-        if !change.try_apply(Place { slot: self.route.slot(), hdr_slot: self.hdr_slot }) {
+        let slot = self.binding.load().scalar();
+        if !change.try_apply(Place { slot, hdr_slot: self.hdr_slot }) {
             self.update_slowly(change);
         }
     }
@@ -119,13 +130,12 @@ impl Target for &FloatSeries {
     }
 }
 
-/// What a `static` float metric is registered as.
+/// What a `static` float histogram is registered as.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Declaration {
     pub(super) name: &'static str,
     pub(super) help: &'static str,
-    /// `None` for a counter.
-    pub(super) bounds: Option<&'static [f64]>,
+    pub(super) bounds: &'static [f64],
 }
 
 impl Declaration {
@@ -136,10 +146,7 @@ impl Declaration {
         // Another thread can unregister the series before it is pinned.
         loop {
             let metric = registry.metric(self.name, self.help);
-            let guard = match self.bounds {
-                Some(bounds) => register_slot(metric.with_bounds(bounds)?, Kind::FloatHistogram),
-                None => register_slot(metric.check_float_settings(&[])?, Kind::FloatCounter),
-            }?;
+            let guard = register_slot(metric.with_bounds(self.bounds)?, Kind::FloatHistogram)?;
             if registry.pin(&guard) {
                 return Ok(guard);
             }
@@ -147,7 +154,7 @@ impl Declaration {
     }
 }
 
-/// The untyped core of the handle of a float metric.
+/// The untyped core of the handle of a float histogram.
 #[derive(Debug)]
 pub(crate) struct FloatHandle(Late<FloatSeries, Declaration>);
 
