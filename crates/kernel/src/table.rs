@@ -74,7 +74,10 @@ impl<V: Hashed> Table<V> {
         let mut position = hash as usize;
         loop {
             // The mask wraps the position around. `get` fails only if the array is empty.
-            let element = array.get(position & array.len().wrapping_sub(1))?;
+            let index = position & array.len().wrapping_sub(1);
+            let element = array.get(index)?;
+            // Advancing here instead of at the end saves a jump into the loop.
+            position = index + 1;
             let pointer = element.load(order(Site::TablePublish, Ordering::Acquire));
             if pointer != tombstone() {
                 // SAFETY: the pointer is null, or refers to an entry that was published with a
@@ -84,7 +87,6 @@ impl<V: Hashed> Table<V> {
                     return Some((element, pointer));
                 }
             }
-            position = position.wrapping_add(1);
         }
     }
 
