@@ -354,7 +354,7 @@ mod tests {
     #[test]
     fn a_duration_is_recorded_like_its_seconds() {
         // Powers of two are where the key of a value changes, and a wrong estimate would show.
-        let powers = (-9..34).map(|exponent| 2_f64.powi(exponent));
+        let powers = (-9..35).map(|exponent| 2_f64.powi(exponent));
         let bounds = Vec::from_iter(powers.flat_map(|power| [power.next_down(), power]));
         for scale in [NANOS_PER_SECOND, 1.0] {
             let buckets = Box::leak(Box::new(ExactBuckets { bounds: Bounds::new(&bounds), scale }));
