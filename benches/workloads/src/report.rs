@@ -5,7 +5,24 @@ use std::str::FromStr;
 
 use crate::fresh;
 
-const COLUMN_COUNT: usize = 7;
+const COLUMN_COUNT: usize = 10;
+const MIN_COLUMN_WIDTH: usize = 8;
+/// Stands for a figure that was not measured, which is NaN in [`Figures`].
+const NOT_MEASURED: &str = "-";
+
+/// The times above which [`slow_steps`] counts a step. The tables' headings name them.
+const SLOW_NS: [f64; 3] = [3e3, 30e3, 300e3];
+
+/// Returns how many of 100,000 steps took longer than each of [`SLOW_NS`].
+///
+/// A high quantile would not be stable. In a run of seconds, its rank is near the number of
+/// interrupts and page faults, so a few more of them multiply it, whereas they only add to a count.
+pub(crate) fn slow_steps(step_ticks: &[u32], ns_per_tick: f64) -> [f64; SLOW_NS.len()] {
+    SLOW_NS.map(|limit_ns| {
+        let slow = step_ticks.iter().filter(|&&ticks| f64::from(ticks) * ns_per_tick > limit_ns);
+        slow.count() as f64 * 100_000.0 / step_ticks.len() as f64
+    })
+}
 
 /// Heading and decimal places of each column.
 pub(crate) type Columns = [(&'static str, usize); COLUMN_COUNT];
@@ -25,17 +42,31 @@ impl Figures {
     }
 
     fn format(&self, columns: &Columns) -> String {
-        let cell =
-            |(value, (_, decimals)): (&f64, &(&str, usize))| format!(" {value:>12.decimals$}");
-        self.0.iter().zip(columns).map(cell).collect()
+        let mut line = String::new();
+        for (value, &(heading, decimals)) in self.0.iter().zip(columns) {
+            let text = if value.is_nan() {
+                NOT_MEASURED.to_owned()
+            } else {
+                format!("{value:.decimals$}")
+            };
+            line += &cell(&text, heading);
+        }
+        line
     }
+}
+
+/// Aligns `text` in the column with this `heading`.
+fn cell(text: &str, heading: &str) -> String {
+    format!(" {text:>width$}", width = heading.len().max(MIN_COLUMN_WIDTH))
 }
 
 impl FromStr for Figures {
     type Err = io::Error;
 
     fn from_str(line: &str) -> io::Result<Self> {
-        let values: Option<Vec<f64>> = line.split_whitespace().map(|n| n.parse().ok()).collect();
+        let parse =
+            |text: &str| if text == NOT_MEASURED { Some(f64::NAN) } else { text.parse().ok() };
+        let values: Option<Vec<f64>> = line.split_whitespace().map(parse).collect();
         let values = values.and_then(|values| values.try_into().ok());
         values.map(Figures).ok_or_else(|| io::Error::other(format!("not a measurement: {line:?}")))
     }
@@ -51,7 +82,7 @@ pub(crate) fn table(
     libraries: &[&str],
     rounds: usize,
 ) -> io::Result<()> {
-    let headings: String = columns.iter().map(|(heading, _)| format!(" {heading:>12}")).collect();
+    let headings: String = columns.iter().map(|(heading, _)| cell(heading, heading)).collect();
     println!("{:<14}{:<28}{headings}", "scenario", "library");
     let mut round_rows = Vec::new();
     for scenario in scenarios {
@@ -74,6 +105,7 @@ pub(crate) fn table(
         }
     }
     println!("\nTimes include the timing overhead, which the row \"nothing\" shows.");
+    println!("The columns \"over\" count the steps that took longer, per 100,000 steps.");
     if rounds > 1 {
         println!(
             "Each figure is the median of these {rounds} rounds:\n\n{}",
@@ -109,10 +141,25 @@ mod tests {
 
     #[test]
     fn the_median_is_taken_per_column() {
-        let rounds = ["1 9 5 0 0 0.5 3", "2 7 4 0 0 1.5 1", "3 8 6 0 0 2.5 2"];
+        let rounds = ["1 9 5 0 0 0 0 0 0.5 3", "2 7 4 0 0 0 0 0 1.5 1", "3 8 6 0 0 0 0 0 2.5 2"];
         let median = Figures::median(&rounds.map(|line| line.parse().unwrap()));
-        assert_eq!(median, Figures([2.0, 8.0, 5.0, 0.0, 0.0, 1.5, 2.0]));
+        assert_eq!(median, Figures([2.0, 8.0, 5.0, 0.0, 0.0, 0.0, 0.0, 0.0, 1.5, 2.0]));
         assert_eq!(median.format(&[("", 1); COLUMN_COUNT]).parse::<Figures>().unwrap(), median);
         assert!("1 2 3".parse::<Figures>().is_err());
+    }
+
+    #[test]
+    fn a_figure_that_was_not_measured_stays_a_dash() {
+        let line = "1 2 - - - 6 7 8 9 10";
+        let printed = Figures::median(&[line.parse().unwrap()]).format(&[("", 0); COLUMN_COUNT]);
+        assert_eq!(Vec::from_iter(printed.split_whitespace()).join(" "), line);
+    }
+
+    #[test]
+    fn slow_steps_are_counted_per_100_000() {
+        // A tick is half a nanosecond, so these steps take 3, 4, 40 and 400 µs.
+        let mut step_ticks = vec![6_000, 8_000, 80_000, 800_000];
+        step_ticks.resize(50_000, 100);
+        assert_eq!(slow_steps(&step_ticks, 0.5), [6.0, 4.0, 2.0]);
     }
 }

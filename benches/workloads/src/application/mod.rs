@@ -37,14 +37,18 @@ pub const SCENARIOS: [Scenario; 3] = [
     Scenario { name: "1000-groups", groups: 1000, work_kib: 16 },
 ];
 
-/// The table's columns, each with its number of decimal places: the time of the first step, three
-/// quantiles of all steps, the recording thread's page faults, the growth of peak resident memory,
-/// and the other threads' share of one core after their start.
+/// The table's columns, each with its number of decimal places: the time of the first step, two
+/// quantiles of all steps, the [slow steps](report::slow_steps), the number of steps, the recording
+/// thread's page faults, the growth of peak resident memory, and the other threads' share of one
+/// core after their start.
 const COLUMNS: Columns = [
     ("first_ns", 0),
     ("p50_ns", 0),
     ("p99_ns", 0),
-    ("p99.9_ns", 0),
+    ("over_3us", 1),
+    ("over_30us", 1),
+    ("over_300us", 1),
+    ("steps", 0),
     ("page_faults", 0),
     ("MiB", 1),
     ("background_%", 1),
@@ -190,11 +194,15 @@ fn measure(scenario: Scenario, register: Register) -> Figures {
     step_ticks.sort_unstable();
     let quantile =
         |q: f64| f64::from(step_ticks[(q * run.steps as f64) as usize]) * run.ns_per_tick;
+    let [over_3us, over_30us, over_300us] = report::slow_steps(step_ticks, run.ns_per_tick);
     Figures([
         first_ns,
         quantile(0.5),
         quantile(0.99),
-        quantile(0.999),
+        over_3us,
+        over_30us,
+        over_300us,
+        run.steps as f64,
         (thread.page_faults - faults_before) as f64,
         (process.peak_resident_kib - peak_before_kib) as f64 / 1024.0,
         application.background_share(&mut *metrics) * 100.0,

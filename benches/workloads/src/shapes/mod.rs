@@ -58,13 +58,17 @@ pub const SHAPES: [Shape; 5] = [
     Shape { looks_up: true, ..shape("labels-2000", 2_000, 16, 10, 300_000) },
 ];
 
-/// The table's columns, each with its number of decimal places: three quantiles of the step
-/// duration, the CPU time per step of other threads and of all threads, the recording thread's page
-/// faults, and the growth of peak resident memory.
+/// The table's columns, each with its number of decimal places: two quantiles of the step
+/// duration, the [slow steps](report::slow_steps), the number of steps, the CPU time per step of
+/// other threads and of all threads, the recording thread's page faults, and the growth of peak
+/// resident memory.
 const COLUMNS: Columns = [
     ("p50_ns", 0),
     ("p99_ns", 0),
-    ("p99.9_ns", 0),
+    ("over_3us", 1),
+    ("over_30us", 1),
+    ("over_300us", 1),
+    ("steps", 0),
     ("other_cpu_ns", 0),
     ("cpu_ns", 0),
     ("page_faults", 0),
@@ -225,10 +229,18 @@ fn measure(shape: Shape, register: Register) -> Option<Figures> {
     let other_seconds = (process.cpu_seconds - process_before.cpu_seconds)
         - (thread.cpu_seconds - thread_before.cpu_seconds);
     let other_ns = other_seconds.max(0.0) * 1e9 / shape.steps as f64;
+    // The time of a batch does not say how many of its steps were slow.
+    let [over_3us, over_30us, over_300us] = match steps_per_batch {
+        1 => report::slow_steps(&batch_ticks, ns_per_tick),
+        _ => [f64::NAN; 3],
+    };
     Some(Figures([
         quantile(0.5),
         quantile(0.99),
-        quantile(0.999),
+        over_3us,
+        over_30us,
+        over_300us,
+        shape.steps as f64,
         other_ns,
         mean_ns + other_ns,
         (thread.page_faults - thread_before.page_faults) as f64,
