@@ -16,7 +16,7 @@ use hashbrown::{Equivalent, HashMap};
 use tacho_bench::lower_bound::{bucket_of, unsynchronized, with_cells};
 
 use crate::harness::workload::label_pairs;
-use crate::harness::{Recording, Rival};
+use crate::harness::{Recording, Rival, Source};
 
 /// The harness alone: the call, `black_box` on the handle, and fetching the next latency or labels.
 pub struct EmptyLoop;
@@ -40,10 +40,33 @@ impl Rival for EmptyLoop {
         }))
     }
 
+    fn exact_histogram(&self) -> Option<Recording> {
+        Rival::histogram(self)
+    }
+
     fn labels(&self) -> Option<Recording> {
         Some(Recording::unchecked(|lap| {
             lap.time_label_pairs(|rpc, peer| _ = std::hint::black_box((rpc, peer)));
         }))
+    }
+
+    fn labelled_histogram(&self, source: Source) -> Option<Recording> {
+        // A timer's row would show the cost of `Instant`, which is not a lower bound.
+        (source == Source::Given).then(|| {
+            Recording::unchecked(move |lap| {
+                lap.time_labelled_latencies(source, |rpc, peer, ns: u64| {
+                    std::hint::black_box((rpc, peer, ns));
+                });
+            })
+        })
+    }
+
+    fn gauge(&self) -> Option<Recording> {
+        Some(Recording::unchecked(|lap| lap.time_numbered(&(), |(), _| {})))
+    }
+
+    fn in_progress(&self) -> Option<Recording> {
+        self.gauge()
     }
 }
 

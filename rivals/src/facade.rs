@@ -4,11 +4,13 @@
 use std::time::Duration;
 
 use ::metrics::{Counter, Gauge, Histogram, counter, gauge, histogram, with_local_recorder};
-use ::tachometer::facade::metrics::Recorder;
+use ::tachometer::facade::metrics::{PrometheusCompat, Recorder};
 use ::tachometer::{Engine, ManualClock, Registry};
 use bench_workloads::application::{Group, Library, Register, Tachometer, register};
 
-use crate::harness::{Recording, Rival};
+use crate::harness::workload::bounds_seconds;
+use crate::harness::{Recording, Rival, Source};
+use crate::tachometer::observations;
 
 /// The benchmark row for the adapter.
 pub struct Facade;
@@ -20,6 +22,22 @@ fn recorder() -> (Recorder, Engine) {
     let clock = ManualClock::at(Duration::ZERO);
     let engine = Engine::builder().registry(&registry).manual(&clock).start();
     (recorder, engine.expect("a fresh registry"))
+}
+
+/// Like [`recorder`], with exact buckets for all histograms.
+fn recorder_with_buckets() -> (Recorder, Engine) {
+    let (recorder, engine) = recorder();
+    let settings = PrometheusCompat::new().buckets(&bounds_seconds());
+    (recorder.prometheus_compat(settings).expect("valid bounds"), engine)
+}
+
+fn histogram_recording((recorder, engine): (Recorder, Engine)) -> Recording {
+    let histogram: Histogram = with_local_recorder(&recorder, || histogram!("latency_seconds"));
+    Recording::new(
+        (histogram, engine),
+        |(histogram, _), lap| lap.time_latencies_in_seconds(histogram, Histogram::record),
+        |(_, engine)| observations(engine),
+    )
 }
 
 impl Rival for Facade {
@@ -48,31 +66,57 @@ impl Rival for Facade {
     }
 
     fn histogram(&self) -> Option<Recording> {
-        let (recorder, engine) = recorder();
-        let histogram: Histogram = with_local_recorder(&recorder, || histogram!("latency_seconds"));
-        Some(Recording::new(
-            (histogram, engine),
-            |(histogram, _), lap| lap.time_latencies_in_seconds(histogram, Histogram::record),
-            |(_, engine)| {
-                engine.refresh().histogram("latency_seconds").expect("registered").count()
-            },
-        ))
+        Some(histogram_recording(recorder()))
     }
 
-    /// Copies the borrowed label values for each call of `counter!`. The benchmark of `metrics`
-    /// with `metrics-exporter-prometheus` does the same.
+    fn exact_histogram(&self) -> Option<Recording> {
+        Some(histogram_recording(recorder_with_buckets()))
+    }
+
     fn labels(&self) -> Option<Recording> {
         Some(Recording::new(
             recorder(),
             |(recorder, _), lap| {
                 with_local_recorder(recorder, || {
                     lap.time_label_pairs(|rpc, peer| {
-                        counter!("calls_total", "rpc" => rpc.to_owned(), "peer" => peer.to_owned())
-                            .increment(1);
+                        counter!("calls_total", "rpc" => rpc, "peer" => peer).increment(1);
                     });
                 });
             },
             |(_, engine)| engine.refresh().counter("calls_total").unwrap_or(0),
+        ))
+    }
+
+    fn labelled_histogram(&self, source: Source) -> Option<Recording> {
+        Some(Recording::new(
+            recorder_with_buckets(),
+            move |(recorder, _), lap| {
+                with_local_recorder(recorder, || {
+                    lap.time_labelled_latencies(source, |rpc, peer, seconds: f64| {
+                        histogram!("latency_seconds", "rpc" => rpc, "peer" => peer).record(seconds);
+                    });
+                });
+            },
+            |(_, engine)| observations(engine),
+        ))
+    }
+
+    fn gauge(&self) -> Option<Recording> {
+        let (recorder, engine) = recorder();
+        Some(Recording::new(
+            (with_local_recorder(&recorder, || gauge!("level")), engine),
+            |(gauge, _), lap| lap.time_numbered(gauge, |gauge, value| gauge.set(value as f64)),
+            |(_, engine)| engine.refresh().gauge("level").expect("registered") as u64,
+        ))
+    }
+
+    fn in_progress(&self) -> Option<Recording> {
+        let (recorder, engine) = recorder();
+        Some(Recording::in_progress(
+            (with_local_recorder(&recorder, || gauge!("open")), engine),
+            |(gauge, _)| gauge.increment(1.0),
+            |(gauge, _), ()| gauge.decrement(1.0),
+            |(_, engine)| engine.refresh().gauge("open").expect("registered") as u64,
         ))
     }
 

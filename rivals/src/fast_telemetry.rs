@@ -10,13 +10,13 @@ use std::sync::Arc;
 
 use bench_workloads::application::{Group, Library, Register, register};
 use fast_telemetry::{
-    Counter, DynamicCounter, DynamicHistogram, Gauge, Histogram, PrometheusExport,
+    Counter, DynamicCounter, DynamicGaugeI64, DynamicHistogram, Gauge, Histogram, PrometheusExport,
 };
 
 use crate::harness::workload::{
-    self, BOUNDS_NS, COUNTER_FAMILIES, HISTOGRAM_FAMILIES, LABEL_NAMES, label_pair,
+    self, BOUNDS_NS, COUNTER_FAMILIES, HISTOGRAM_FAMILIES, LABEL_NAMES, label_pair, label_pairs,
 };
-use crate::harness::{Recording, Rival, Scrape};
+use crate::harness::{Bounds, Recording, Rival, Scrape, Source};
 
 /// The number of shards per metric. This is the crate's default, and is enough for the two threads
 /// used here.
@@ -56,11 +56,47 @@ impl Rival for FastTelemetry {
         ))
     }
 
+    fn exact_histogram(&self) -> Option<Recording> {
+        Rival::histogram(self)
+    }
+
     fn labels(&self) -> Option<Recording> {
         Some(Recording::new(
             DynamicCounter::new(SHARDS),
             |counters, lap| lap.time_label_pairs(|rpc, peer| counters.inc(&labels(rpc, peer))),
             |counters| counters.sum_all() as u64,
+        ))
+    }
+
+    fn labelled_histogram(&self, source: Source) -> Option<Recording> {
+        Some(Recording::new(
+            DynamicHistogram::new(&BOUNDS_NS, SHARDS),
+            move |histograms, lap| {
+                lap.time_labelled_latencies(source, |rpc, peer, ns| {
+                    histograms.record(&labels(rpc, peer), ns);
+                });
+            },
+            |histograms| {
+                label_pairs().iter().map(|(rpc, peer)| histograms.count(&labels(rpc, peer))).sum()
+            },
+        ))
+    }
+
+    fn gauge(&self) -> Option<Recording> {
+        Some(Recording::new(
+            Gauge::new(),
+            |gauge, lap| lap.time_numbered(gauge, Gauge::set),
+            |gauge| gauge.get() as u64,
+        ))
+    }
+
+    fn in_progress(&self) -> Option<Recording> {
+        // A `Gauge` can only be set. The crate recommends this sharded type for work in progress.
+        Some(Recording::in_progress(
+            DynamicGaugeI64::new(SHARDS).series(&[]),
+            |series| series.inc(),
+            |series, ()| series.dec(),
+            |series| series.get() as u64,
         ))
     }
 
@@ -82,6 +118,10 @@ impl Rival for FastTelemetry {
             (name, DynamicHistogram::new(&BOUNDS_NS, SHARDS))
         };
         Some(scrape((0..HISTOGRAM_FAMILIES).map(family).collect(), DynamicHistogram::record))
+    }
+
+    fn scraped_bounds(&self) -> Bounds {
+        Bounds::Explicit(BOUNDS_NS.map(|ns| ns as f64).to_vec())
     }
 
     fn application(&self) -> Option<Register> {

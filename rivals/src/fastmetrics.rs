@@ -1,8 +1,6 @@
 //! Benchmarks the `fastmetrics` crate.
 //!
-//! Looking up a series takes a reference to the family's own label set type. The `labels`
-//! workload only borrows its label values, so it must copy them first. The `shapes` workloads,
-//! which model different kinds of application, use `'static` label values, which need no copy.
+//! Label values are `&'static str`, so a lookup copies nothing.
 
 use bench_workloads::application::{self, Group};
 use bench_workloads::shapes::{self, StepMetrics};
@@ -12,13 +10,20 @@ use fastmetrics::metrics::gauge::Gauge;
 use fastmetrics::metrics::histogram::Histogram;
 
 use crate::harness::workload::{bounds_seconds, label_pairs};
-use crate::harness::{Recording, Rival};
+use crate::harness::{Recording, Rival, Source};
 
 /// The benchmark row for `fastmetrics`.
 pub struct FastMetrics;
 
+type Labelled<M> = Family<[&'static str; 2], M>;
+
 fn count_of(histogram: &Histogram) -> u64 {
     histogram.with_snapshot(|snapshot| snapshot.count())
+}
+
+/// Adds up what `read` returns for each series of the lookup workloads.
+fn total_of<M>(family: &Labelled<M>, read: fn(&M) -> u64) -> u64 {
+    label_pairs().iter().filter_map(|(rpc, peer)| family.with(&[rpc, peer], read)).sum()
 }
 
 impl Rival for FastMetrics {
@@ -47,17 +52,48 @@ impl Rival for FastMetrics {
         ))
     }
 
+    fn exact_histogram(&self) -> Option<Recording> {
+        Rival::histogram(self)
+    }
+
     fn labels(&self) -> Option<Recording> {
         Some(Recording::new(
-            Family::<(String, String), Counter>::default(),
+            Labelled::<Counter>::default(),
             |family, lap| {
                 lap.time_label_pairs(|rpc, peer| {
-                    family.with_or_new(&(rpc.to_owned(), peer.to_owned()), Counter::inc);
+                    family.with_or_new(&[rpc, peer], Counter::inc);
                 });
             },
-            |family| {
-                label_pairs().iter().filter_map(|pair| family.with(pair, Counter::total)).sum()
+            |family| total_of(family, Counter::total),
+        ))
+    }
+
+    fn labelled_histogram(&self, source: Source) -> Option<Recording> {
+        Some(Recording::new(
+            Labelled::new(|| Histogram::new(bounds_seconds())),
+            move |family, lap| {
+                lap.time_labelled_latencies(source, |rpc, peer, seconds| {
+                    family.with_or_new(&[rpc, peer], |histogram| histogram.observe(seconds));
+                });
             },
+            |family| total_of(family, count_of),
+        ))
+    }
+
+    fn gauge(&self) -> Option<Recording> {
+        Some(Recording::new(
+            Gauge::<i64>::default(),
+            |gauge, lap| lap.time_numbered(gauge, Gauge::set),
+            |gauge| gauge.get() as u64,
+        ))
+    }
+
+    fn in_progress(&self) -> Option<Recording> {
+        Some(Recording::in_progress(
+            Gauge::<i64>::default(),
+            Gauge::inc,
+            |gauge, ()| gauge.dec(),
+            |gauge| gauge.get() as u64,
         ))
     }
 
@@ -110,8 +146,6 @@ impl application::Library for FastMetrics {
         Group::histograms(groups).map(count_of).sum()
     }
 }
-
-type Labelled<M> = Family<[&'static str; 2], M>;
 
 /// The counter, histogram and gauge families of the `shapes` workloads.
 struct Families(StepMetrics<Labelled<Counter>, Labelled<Histogram>, Labelled<Gauge>>);

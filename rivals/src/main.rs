@@ -63,6 +63,7 @@ fn rivals() -> Vec<Box<dyn Rival>> {
         Box::new(prometheus::Local),
         Box::new(prometheus_client::PrometheusClient),
         Box::new(tachometer::Tachometer),
+        Box::new(tachometer::DefaultBuckets),
         Box::new(facade::Facade),
     ]
 }
@@ -255,6 +256,10 @@ fn print_legend(run: &Run) {
     println!();
     println!("ns per call and thread, and ms per page; the median of {} rounds.", run.rounds);
     println!("+Na: N allocations per call or page. —: the crate has no such feature.");
+    println!(
+        "Scraped histograms have 16 buckets, except in \"tachometer, default buckets\", whose"
+    );
+    println!("protobuf and OTLP have exponential ones.");
     println!("{}, load {}.", run.machine, run.load_at_start);
     if run.quick {
         println!("A quick run: the numbers mean little.");

@@ -9,7 +9,7 @@ use std::rc::Rc;
 use bench_workloads::application::{Group, Library, Register, register};
 use measured::metric::MetricFamilyEncoding;
 use measured::metric::group::Encoding;
-use measured::metric::histogram::Thresholds;
+use measured::metric::histogram::{HistogramState, Thresholds};
 use measured::metric::name::MetricName;
 use measured::text::BufferedTextEncoder;
 use measured::{Counter, CounterVec, Gauge, Histogram, HistogramVec, LabelGroup};
@@ -19,7 +19,7 @@ use crate::harness::workload::{
     self, BUCKETS, COUNTER_FAMILIES, HISTOGRAM_FAMILIES, bounds_seconds, label_pair, label_pairs,
     seconds,
 };
-use crate::harness::{Recording, Rival, Scrape};
+use crate::harness::{Recording, Rival, Scrape, Source};
 
 pub struct Measured;
 
@@ -66,6 +66,10 @@ impl Rival for Measured {
         ))
     }
 
+    fn exact_histogram(&self) -> Option<Recording> {
+        Rival::histogram(self)
+    }
+
     fn labels(&self) -> Option<Recording> {
         Some(Recording::new(
             CounterVec::with_label_set(call_label_set()),
@@ -78,6 +82,36 @@ impl Rival for Measured {
                 values.sum()
             },
         ))
+    }
+
+    fn labelled_histogram(&self, source: Source) -> Option<Recording> {
+        Some(Recording::new(
+            HistogramVec::with_label_set_and_metadata(call_label_set(), thresholds()),
+            move |histograms, lap| {
+                lap.time_labelled_latencies(source, |rpc, peer, seconds| {
+                    histograms.observe(Call { rpc, peer }, seconds);
+                });
+            },
+            |histograms| {
+                let counts = label_pairs().iter().map(|(rpc, peer)| {
+                    let series = histograms.with_labels(Call { rpc, peer });
+                    observations_in(&histograms.get_metric(series))
+                });
+                counts.sum()
+            },
+        ))
+    }
+
+    fn gauge(&self) -> Option<Recording> {
+        Some(Recording::new(
+            Gauge::new(),
+            |gauge, lap| lap.time_numbered(gauge, Gauge::set),
+            value_of,
+        ))
+    }
+
+    fn in_progress(&self) -> Option<Recording> {
+        Some(Recording::in_progress(Gauge::new(), Gauge::inc, |gauge, ()| gauge.dec(), value_of))
     }
 
     fn scrape_counters(&self) -> Option<Scrape> {
@@ -107,10 +141,17 @@ impl Rival for Measured {
 
 /// Returns the number of values that `histogram` has recorded.
 fn observations(histogram: &Histogram<BUCKETS>) -> u64 {
-    let state = histogram.get_metric();
+    observations_in(&histogram.get_metric())
+}
+
+fn observations_in(state: &HistogramState<BUCKETS>) -> u64 {
     let state = state.inner.read();
     let cells = state.buckets.iter().chain([&state.inf]);
     cells.map(|cell| cell.load(std::sync::atomic::Ordering::Relaxed)).sum()
+}
+
+fn value_of(gauge: &Gauge) -> u64 {
+    gauge.get_metric().count.load(std::sync::atomic::Ordering::Relaxed) as u64
 }
 
 fn count_of(counter: &Counter) -> u64 {

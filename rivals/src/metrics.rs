@@ -1,9 +1,9 @@
 //! Benchmarks the `metrics` crate with `metrics-exporter-prometheus`. See [`Rival`] for the
 //! workloads.
 //!
-//! The counter and histogram workloads keep their handles, which is the faster way to use the
-//! crate. The label workload looks up its series on every call, so it uses the `counter!` macro and
-//! a global recorder, as an application would.
+//! The workloads without labels keep their handles, which is the faster way to use the crate. The
+//! others look up their series on every call, so they use the macros and a global recorder, as an
+//! application would.
 //!
 //! The exporter keeps every histogram sample until its periodic maintenance, called upkeep, runs.
 //! No upkeep runs during a timed loop, so the recording times omit that cost, although an
@@ -19,7 +19,7 @@ use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle, Prometheu
 use crate::harness::workload::{
     self, COUNTER_FAMILIES, HISTOGRAM_FAMILIES, LABEL_NAMES, bounds_seconds, label_pair, seconds,
 };
-use crate::harness::{Recording, Rival, Scrape, exposition};
+use crate::harness::{Recording, Rival, Scrape, Source, exposition};
 
 pub struct Metrics;
 
@@ -29,7 +29,7 @@ fn recorder() -> PrometheusRecorder {
 }
 
 /// Returns a handle to the global recorder, which is installed once and used only by the label
-/// lookup workload.
+/// lookup workloads.
 fn global_handle() -> &'static PrometheusHandle {
     static HANDLE: OnceLock<PrometheusHandle> = OnceLock::new();
     HANDLE.get_or_init(|| {
@@ -71,16 +71,50 @@ impl Rival for Metrics {
         ))
     }
 
+    fn exact_histogram(&self) -> Option<Recording> {
+        Rival::histogram(self)
+    }
+
     fn labels(&self) -> Option<Recording> {
         Some(Recording::new(
             global_handle(),
             |_, lap| {
                 lap.time_label_pairs(|rpc, peer| {
-                    counter!("calls_total", "rpc" => rpc.to_owned(), "peer" => peer.to_owned())
-                        .increment(1);
+                    counter!("calls_total", "rpc" => rpc, "peer" => peer).increment(1);
                 });
             },
             |handle| exposition::sum_of(&handle.render(), "calls_total"),
+        ))
+    }
+
+    fn labelled_histogram(&self, source: Source) -> Option<Recording> {
+        Some(Recording::new(
+            global_handle(),
+            move |_, lap| {
+                lap.time_labelled_latencies(source, |rpc, peer, seconds: f64| {
+                    histogram!("latency_seconds", "rpc" => rpc, "peer" => peer).record(seconds);
+                });
+            },
+            |handle| exposition::sum_of(&handle.render(), "_count"),
+        ))
+    }
+
+    fn gauge(&self) -> Option<Recording> {
+        let recorder = recorder();
+        Some(Recording::new(
+            (recorder.handle(), with_local_recorder(&recorder, || gauge!("level"))),
+            |(_, gauge), lap| lap.time_numbered(gauge, |gauge, value| gauge.set(value as f64)),
+            |(handle, _)| exposition::sum_of(&handle.render(), "level"),
+        ))
+    }
+
+    fn in_progress(&self) -> Option<Recording> {
+        let recorder = recorder();
+        Some(Recording::in_progress(
+            (recorder.handle(), with_local_recorder(&recorder, || gauge!("open"))),
+            |(_, gauge)| gauge.increment(1.0),
+            |(_, gauge), ()| gauge.decrement(1.0),
+            |(handle, _)| exposition::sum_of(&handle.render(), "open"),
         ))
     }
 

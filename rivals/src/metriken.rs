@@ -7,7 +7,7 @@
 //! crate's examples: 2^7 buckets per power of two, each at most 0.8 % wide, for values below 2^64.
 //! The scrapes use `(0, 15)`, which gives 16 power-of-two buckets of microseconds.
 //!
-//! The label lookup workload is missing, because the crate cannot look up a series by its labels.
+//! The label lookup workloads are missing, because the crate cannot look up a series by its labels.
 
 use std::collections::HashMap;
 
@@ -19,9 +19,9 @@ use metriken::{
 use metriken_exposition::{PrometheusOptions, prometheus_text};
 
 use crate::harness::workload::{
-    self, COUNTER_FAMILIES, HISTOGRAM_FAMILIES, LABEL_NAMES, LABEL_PAIRS, label_pairs,
+    self, BUCKETS, COUNTER_FAMILIES, HISTOGRAM_FAMILIES, LABEL_NAMES, LABEL_PAIRS, label_pairs,
 };
-use crate::harness::{Recording, Rival, Scrape, Update};
+use crate::harness::{Bounds, Recording, Rival, Scrape, Update};
 
 pub struct Metriken;
 
@@ -57,6 +57,23 @@ impl Rival for Metriken {
         ))
     }
 
+    fn gauge(&self) -> Option<Recording> {
+        Some(Recording::new(
+            Gauge::new(),
+            |gauge, lap| lap.time_numbered(gauge, |gauge, value| _ = gauge.set(value)),
+            |gauge| gauge.value() as u64,
+        ))
+    }
+
+    fn in_progress(&self) -> Option<Recording> {
+        Some(Recording::in_progress(
+            Gauge::new(),
+            |gauge| _ = gauge.increment(),
+            |gauge, ()| _ = gauge.decrement(),
+            |gauge| gauge.value() as u64,
+        ))
+    }
+
     fn scrape_counters(&self) -> Option<Scrape> {
         let family = |family| {
             let group = ShardedCounterGroup::new(LABEL_PAIRS);
@@ -81,6 +98,11 @@ impl Rival for Metriken {
         Some(scrape(Box::new(move |family, pair, ns| {
             families[family].increment(pair, ns / 1_000).expect("below 2^15 µs");
         })))
+    }
+
+    /// The crate takes no bounds. Each of its 16 buckets ends just below a power of two.
+    fn scraped_bounds(&self) -> Bounds {
+        Bounds::Explicit((0..BUCKETS).map(|power| f64::from((1 << power) - 1)).collect())
     }
 
     fn application(&self) -> Option<Register> {

@@ -75,6 +75,10 @@ impl Rival for Pull {
             |name| total_count(name),
         ))
     }
+
+    fn exact_histogram(&self) -> Option<Recording> {
+        Rival::histogram(self)
+    }
 }
 
 impl Rival for Push {
@@ -113,5 +117,9 @@ impl Rival for Push {
             },
             |name| total_count(name),
         ))
+    }
+
+    fn exact_histogram(&self) -> Option<Recording> {
+        Rival::histogram(self)
     }
 }

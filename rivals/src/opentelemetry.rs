@@ -4,8 +4,8 @@
 //! because the other crates have no such label. OTLP is encoded with `opentelemetry-proto`, as in
 //! the OpenTelemetry exporters.
 //!
-//! The results have two rows, [`Bound`] and [`Plain`]. Only `Plain` runs the label lookup workload,
-//! whose attributes change with each call. It must copy the borrowed attribute values.
+//! The results have two rows, [`Bound`] and [`Plain`]. Only `Plain` runs the label lookup workloads,
+//! whose attributes change with each call.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -28,7 +28,7 @@ use prost::Message as _;
 use crate::harness::workload::{
     self, COUNTER_FAMILIES, HISTOGRAM_FAMILIES, LABEL_NAMES, bounds_seconds, label_pair, seconds,
 };
-use crate::harness::{Format, Recording, Rival, Scrape, Update, exposition};
+use crate::harness::{Format, Recording, Rival, Scrape, Source, Update, exposition};
 
 /// Measures instruments that are bound to their attributes in advance. This is an experimental
 /// feature, and the fastest way to record.
@@ -196,6 +196,31 @@ impl Rival for Bound {
         ))
     }
 
+    fn exact_histogram(&self) -> Option<Recording> {
+        Rival::histogram(self)
+    }
+
+    fn gauge(&self) -> Option<Recording> {
+        let pipeline = PrometheusPipeline::new();
+        let gauge = pipeline.meter().i64_gauge("level").build().bind(&[]);
+        Some(Recording::new(
+            (pipeline, gauge),
+            |(_, gauge), lap| lap.time_numbered(gauge, |gauge, value| gauge.record(value)),
+            |(pipeline, _)| pipeline.sum_of("level"),
+        ))
+    }
+
+    fn in_progress(&self) -> Option<Recording> {
+        let pipeline = PrometheusPipeline::new();
+        let open = pipeline.meter().i64_up_down_counter("open").build().bind(&[]);
+        Some(Recording::in_progress(
+            (pipeline, open),
+            |(_, open)| open.add(1),
+            |(_, open), ()| open.add(-1),
+            |(pipeline, _)| pipeline.sum_of("open"),
+        ))
+    }
+
     fn application(&self) -> Option<Register> {
         Some(register::<InApplication>)
     }
@@ -233,6 +258,10 @@ impl Rival for Plain {
         ))
     }
 
+    fn exact_histogram(&self) -> Option<Recording> {
+        Rival::histogram(self)
+    }
+
     fn labels(&self) -> Option<Recording> {
         let pipeline = PrometheusPipeline::new();
         let counter = pipeline.counter("calls".to_owned());
@@ -242,6 +271,41 @@ impl Rival for Plain {
                 lap.time_label_pairs(|rpc, peer| counter.add(1, &attributes(rpc, peer)));
             },
             |(pipeline, _)| pipeline.sum_of("calls_total"),
+        ))
+    }
+
+    fn labelled_histogram(&self, source: Source) -> Option<Recording> {
+        let pipeline = PrometheusPipeline::new();
+        let histogram = pipeline.histogram("latency".to_owned());
+        Some(Recording::new(
+            (pipeline, histogram),
+            move |(_, histogram), lap| {
+                lap.time_labelled_latencies(source, |rpc, peer, seconds| {
+                    histogram.record(seconds, &attributes(rpc, peer));
+                });
+            },
+            |(pipeline, _)| pipeline.sum_of("_count"),
+        ))
+    }
+
+    fn gauge(&self) -> Option<Recording> {
+        let pipeline = PrometheusPipeline::new();
+        let gauge = pipeline.meter().i64_gauge("level").build();
+        Some(Recording::new(
+            (pipeline, gauge),
+            |(_, gauge), lap| lap.time_numbered(gauge, |gauge, value| gauge.record(value, &[])),
+            |(pipeline, _)| pipeline.sum_of("level"),
+        ))
+    }
+
+    fn in_progress(&self) -> Option<Recording> {
+        let pipeline = PrometheusPipeline::new();
+        let open = pipeline.meter().i64_up_down_counter("open").build();
+        Some(Recording::in_progress(
+            (pipeline, open),
+            |(_, open)| open.add(1, &[]),
+            |(_, open), ()| open.add(-1, &[]),
+            |(pipeline, _)| pipeline.sum_of("open"),
         ))
     }
 
@@ -262,8 +326,8 @@ impl Rival for Plain {
     }
 }
 
-fn attributes(rpc: &str, peer: &str) -> [KeyValue; 2] {
-    [KeyValue::new(LABEL_NAMES[0], rpc.to_owned()), KeyValue::new(LABEL_NAMES[1], peer.to_owned())]
+fn attributes(rpc: &'static str, peer: &'static str) -> [KeyValue; 2] {
+    [KeyValue::new(LABEL_NAMES[0], rpc), KeyValue::new(LABEL_NAMES[1], peer)]
 }
 
 /// The SDK in the application workload, with each instrument bound to its `group` attribute.

@@ -14,7 +14,7 @@ use prometheus::{
 use crate::harness::workload::{
     self, COUNTER_FAMILIES, HISTOGRAM_FAMILIES, LABEL_NAMES, bounds_seconds, label_pair, seconds,
 };
-use crate::harness::{Format, Recording, Rival, Scrape, Update};
+use crate::harness::{Format, Recording, Rival, Scrape, Source, Update};
 
 /// Measures the ordinary metrics, which all threads share.
 pub struct Shared;
@@ -50,6 +50,16 @@ fn total_of_vec(counters: &IntCounterVec) -> u64 {
     series.map(|series| series.get_counter().value() as u64).sum()
 }
 
+fn histogram_vec(name: &str) -> HistogramVec {
+    HistogramVec::new(histogram_options(name), &LABEL_NAMES).expect("valid")
+}
+
+fn observations_of_vec(histograms: &HistogramVec) -> u64 {
+    let families = histograms.collect();
+    let series = families.iter().flat_map(|family| family.get_metric());
+    series.map(|series| series.get_histogram().sample_count()).sum()
+}
+
 impl Rival for Shared {
     fn name(&self) -> &'static str {
         "prometheus"
@@ -75,6 +85,10 @@ impl Rival for Shared {
         ))
     }
 
+    fn exact_histogram(&self) -> Option<Recording> {
+        Rival::histogram(self)
+    }
+
     fn labels(&self) -> Option<Recording> {
         Some(Recording::new(
             counter_vec("calls_total".to_owned()),
@@ -82,6 +96,36 @@ impl Rival for Shared {
                 lap.time_label_pairs(|rpc, peer| counters.with_label_values(&[rpc, peer]).inc());
             },
             total_of_vec,
+        ))
+    }
+
+    /// Does not use `start_timer`, which reads the same clock and also clones the handle.
+    fn labelled_histogram(&self, source: Source) -> Option<Recording> {
+        Some(Recording::new(
+            histogram_vec("latency_seconds"),
+            move |histograms, lap| {
+                lap.time_labelled_latencies(source, |rpc, peer, seconds| {
+                    histograms.with_label_values(&[rpc, peer]).observe(seconds);
+                });
+            },
+            observations_of_vec,
+        ))
+    }
+
+    fn gauge(&self) -> Option<Recording> {
+        Some(Recording::new(
+            IntGauge::new("level", workload::HELP).expect("valid"),
+            |gauge, lap| lap.time_numbered(gauge, IntGauge::set),
+            |gauge| gauge.get() as u64,
+        ))
+    }
+
+    fn in_progress(&self) -> Option<Recording> {
+        Some(Recording::in_progress(
+            IntGauge::new("open", workload::HELP).expect("valid"),
+            IntGauge::inc,
+            |gauge, ()| gauge.dec(),
+            |gauge| gauge.get() as u64,
         ))
     }
 
@@ -183,7 +227,7 @@ fn create_histogram_families() -> (Registry, Update) {
     let registry = Registry::new();
     let family = |family| {
         let name = format!("{}_seconds", workload::histogram_family_name(family));
-        let histograms = HistogramVec::new(histogram_options(&name), &LABEL_NAMES).expect("valid");
+        let histograms = histogram_vec(&name);
         registry.register(Box::new(histograms.clone())).expect("a fresh name");
         histograms
     };
@@ -296,6 +340,10 @@ impl Rival for Local {
         ))
     }
 
+    fn exact_histogram(&self) -> Option<Recording> {
+        Rival::histogram(self)
+    }
+
     fn labels(&self) -> Option<Recording> {
         Some(Recording::new(
             Arc::new(counter_vec("calls_total".to_owned())),
@@ -305,6 +353,20 @@ impl Rival for Local {
                 local.flush();
             },
             |counters| total_of_vec(counters),
+        ))
+    }
+
+    fn labelled_histogram(&self, source: Source) -> Option<Recording> {
+        Some(Recording::new(
+            histogram_vec("latency_seconds"),
+            move |histograms, lap| {
+                let mut local = histograms.local();
+                lap.time_labelled_latencies(source, |rpc, peer, seconds| {
+                    local.with_label_values(&[rpc, peer]).observe(seconds);
+                });
+                local.flush();
+            },
+            observations_of_vec,
         ))
     }
 }

@@ -1,8 +1,8 @@
 //! Benchmarks the `prometheus-client` crate (prometheus/client_rust). See [`Rival`] for the
 //! workloads.
 //!
-//! Label sets are typed, as the crate recommends for speed. Looking up a series takes a reference
-//! to the family's own label set type, so borrowed label values are first copied into such a set.
+//! Label sets are typed, as the crate recommends for speed. Their values are `&'static str`, so a
+//! lookup copies nothing.
 
 use bench_workloads::application::{Group, Library, Register, register};
 use prometheus_client::encoding::{EncodeLabelSet, text};
@@ -15,24 +15,20 @@ use prometheus_client::registry::{Registry, Unit};
 use crate::harness::workload::{
     self, COUNTER_FAMILIES, HISTOGRAM_FAMILIES, bounds_seconds, label_pair, seconds,
 };
-use crate::harness::{Format, Recording, Rival, Scrape, Update, exposition};
+use crate::harness::{Format, Recording, Rival, Scrape, Source, Update, exposition};
 
 pub struct PrometheusClient;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct Call {
-    rpc: String,
-    peer: String,
+    rpc: &'static str,
+    peer: &'static str,
 }
 
 impl Call {
-    fn new(rpc: &str, peer: &str) -> Self {
-        Self { rpc: rpc.to_owned(), peer: peer.to_owned() }
-    }
-
     fn from_pair(pair: usize) -> Self {
         let (rpc, peer) = label_pair(pair);
-        Self::new(rpc, peer)
+        Self { rpc, peer }
     }
 }
 
@@ -75,6 +71,10 @@ impl Rival for PrometheusClient {
         ))
     }
 
+    fn exact_histogram(&self) -> Option<Recording> {
+        Rival::histogram(self)
+    }
+
     fn labels(&self) -> Option<Recording> {
         let mut registry = Registry::default();
         let calls = Family::<Call, Counter>::default();
@@ -83,10 +83,42 @@ impl Rival for PrometheusClient {
             (registry, calls),
             |(_, calls), lap| {
                 lap.time_label_pairs(|rpc, peer| {
-                    _ = calls.get_or_create(&Call::new(rpc, peer)).inc()
+                    _ = calls.get_or_create(&Call { rpc, peer }).inc()
                 });
             },
             |(registry, _)| exposition::sum_of(&render(registry), "calls_total"),
+        ))
+    }
+
+    fn labelled_histogram(&self, source: Source) -> Option<Recording> {
+        let mut registry = Registry::default();
+        let histograms = Family::<Call, Histogram>::new_with_constructor(histogram);
+        registry.register("latency", workload::HELP, histograms.clone());
+        Some(Recording::new(
+            (registry, histograms),
+            move |(_, histograms), lap| {
+                lap.time_labelled_latencies(source, |rpc, peer, seconds| {
+                    histograms.get_or_create(&Call { rpc, peer }).observe(seconds);
+                });
+            },
+            |(registry, _)| exposition::sum_of(&render(registry), "_count"),
+        ))
+    }
+
+    fn gauge(&self) -> Option<Recording> {
+        Some(Recording::new(
+            Gauge::<i64>::default(),
+            |gauge, lap| lap.time_numbered(gauge, |gauge, value| _ = gauge.set(value)),
+            |gauge| gauge.get() as u64,
+        ))
+    }
+
+    fn in_progress(&self) -> Option<Recording> {
+        Some(Recording::in_progress(
+            Gauge::<i64>::default(),
+            |gauge| _ = gauge.inc(),
+            |gauge, ()| _ = gauge.dec(),
+            |gauge| gauge.get() as u64,
         ))
     }
 

@@ -1,6 +1,6 @@
 //! A minimal parser of Prometheus text, for checking a scrape response.
 
-use super::workload::BUCKETS;
+use std::collections::HashMap;
 
 /// One sample line: the name, the labels between the braces, and the value.
 struct Sample<'a> {
@@ -36,14 +36,26 @@ pub fn counters(body: &[u8]) -> (usize, u64) {
 }
 
 /// Returns the number of histograms in a response, and the sum of their counts. Panics unless each
-/// has a sum and at least [`BUCKETS`] buckets.
+/// has a sum.
 pub fn histograms(body: &[u8]) -> (usize, u64) {
     let body = std::str::from_utf8(body).expect("UTF-8");
     let (histograms, values) = count_and_sum(body, "_count");
-    let (buckets, _) = count_and_sum(body, "_bucket");
-    assert!(buckets >= histograms * BUCKETS, "{buckets} bucket lines");
     assert_eq!(count_and_sum(body, "_sum").0, histograms, "sums");
     (histograms, values)
+}
+
+/// Returns the upper bounds of each of the workload's histograms in a response.
+pub fn bounds(body: &[u8]) -> Vec<Vec<f64>> {
+    let body = std::str::from_utf8(body).expect("UTF-8");
+    let mut histograms: HashMap<_, Vec<f64>> = HashMap::new();
+    for sample in samples(body).filter(|sample| sample.labels.contains("peer=\"")) {
+        if let Some((before, rest)) = sample.labels.split_once("le=\"") {
+            let (bound, after) = rest.split_once('"').expect("a closing quote");
+            let bound = bound.parse().expect("a number");
+            histograms.entry((sample.name, before, after)).or_default().push(bound);
+        }
+    }
+    histograms.into_values().collect()
 }
 
 #[cfg(test)]

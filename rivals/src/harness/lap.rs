@@ -9,14 +9,16 @@
 //! every store must reach memory.
 
 use std::hint::black_box;
+use std::pin::pin;
 use std::sync::Barrier;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::task::{Context, Waker};
 use std::time::{Duration, Instant};
 
 use tacho_bench::allocation_count;
 
 use super::processor;
-use super::workload::{LABEL_PAIRS, LATENCIES, label_pairs, latencies_ns, latencies_seconds};
+use super::workload::{LABEL_PAIRS, LATENCIES, Latency, Source, label_pairs, latencies_ns};
 
 /// The number of untimed calls before the lap, which touch memory, fill caches and initialize
 /// thread-local state.
@@ -88,8 +90,7 @@ impl<'a> Lap<'a> {
 
     /// Calls `call` with a shared handle and successive latencies, in nanoseconds.
     pub fn time_latencies<H: ?Sized>(&mut self, handle: &H, call: impl Fn(&H, u64)) {
-        let values = latencies_ns();
-        self.run(|iteration| call(black_box(handle), values[iteration & (LATENCIES - 1)]));
+        self.time_latencies_as(handle, call);
     }
 
     /// Like [`Lap::time_latencies`], with a handle that the thread owns.
@@ -100,12 +101,27 @@ impl<'a> Lap<'a> {
 
     /// Like [`Lap::time_latencies`], with the latencies in seconds.
     pub fn time_latencies_in_seconds<H: ?Sized>(&mut self, handle: &H, call: impl Fn(&H, f64)) {
-        let values = latencies_seconds();
+        self.time_latencies_as(handle, call);
+    }
+
+    /// Like [`Lap::time_latencies`], with the latencies in any type.
+    pub fn time_latencies_as<H: ?Sized, L: Latency>(&mut self, handle: &H, call: impl Fn(&H, L)) {
+        let values = L::table();
         self.run(|iteration| call(black_box(handle), values[iteration & (LATENCIES - 1)]));
     }
 
+    /// Calls `call` with a shared handle and the number of the call, starting at one. The last
+    /// number is therefore [`LapResult::all_calls`].
+    pub fn time_numbered<H: ?Sized>(&mut self, handle: &H, call: impl Fn(&H, i64)) {
+        let mut number = 0;
+        self.run(move |_| {
+            number += 1;
+            call(black_box(handle), number);
+        });
+    }
+
     /// Calls `call` with successive combinations of label values.
-    pub fn time_label_pairs(&mut self, mut call: impl FnMut(&str, &str)) {
+    pub fn time_label_pairs(&mut self, mut call: impl FnMut(&'static str, &'static str)) {
         let pairs = label_pairs();
         let mut next = 0;
         self.run(move |_| {
@@ -113,6 +129,35 @@ impl<'a> Lap<'a> {
             next = if next == LABEL_PAIRS - 1 { 0 } else { next + 1 };
             call(rpc, peer);
         });
+    }
+
+    /// Calls `record` with successive combinations of label values, and a latency from `source`.
+    /// Timers and futures read [`Instant`] twice, as a program does that has no faster timer.
+    pub fn time_labelled_latencies<L: Latency>(
+        &mut self,
+        source: Source,
+        mut record: impl FnMut(&'static str, &'static str, L),
+    ) {
+        match source {
+            Source::Given => {
+                let (values, mut next) = (L::table(), 0);
+                self.time_label_pairs(move |rpc, peer| {
+                    next = (next + 1) & (LATENCIES - 1);
+                    record(rpc, peer, values[next]);
+                });
+            }
+            Source::Timer => self.time_label_pairs(move |rpc, peer| {
+                let started = Instant::now();
+                record(rpc, peer, L::from_duration(started.elapsed()));
+            }),
+            Source::Future => self.time_label_pairs(move |rpc, peer| {
+                poll_once(async {
+                    let started = Instant::now();
+                    async {}.await;
+                    record(rpc, peer, L::from_duration(started.elapsed()));
+                });
+            }),
+        }
     }
 
     fn run(&mut self, mut call: impl FnMut(usize)) {
@@ -136,6 +181,13 @@ impl<'a> Lap<'a> {
         self.result =
             Some(LapResult { elapsed, allocations, preemptions, all_calls: all_calls as u64 });
     }
+}
+
+/// Runs a future that is ready at its first poll. The future is stored in memory, as in a task.
+#[inline]
+pub fn poll_once(future: impl Future<Output = ()>) {
+    let poll = black_box(pin!(future)).poll(&mut Context::from_waker(Waker::noop()));
+    assert!(poll.is_ready());
 }
 
 /// Calls the closure in a loop, and then returns the closure. The closure has no other call site,

@@ -12,5 +12,6 @@ pub mod rival;
 mod scrape;
 pub mod workload;
 
-pub use lap::Lap;
-pub use rival::{Format, Recording, Rival, Scrape, Update};
+pub use lap::{Lap, poll_once};
+pub use rival::{Bounds, Format, Recording, Rival, Scrape, Update};
+pub use workload::Source;

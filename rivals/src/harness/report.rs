@@ -5,7 +5,6 @@
 
 use std::fmt::Write;
 
-use bench_workloads::scrape::ChangedShare;
 use serde_json::{Map, Value, json};
 
 use super::measure::Sample;
@@ -54,19 +53,17 @@ pub struct Run {
     pub load_at_start: String,
 }
 
-/// Formats the Markdown tables: one for recording, and one scrape table for each fraction of
-/// changed series. A table lists the rivals that support any of its workloads.
+/// Formats a Markdown table for each heading of the workloads. A table lists the rivals that
+/// support any of its workloads.
 pub fn table(rows: &[Row]) -> String {
-    let mut tables =
-        format!("Recording, ns:\n\n{}", table_for(rows, |workload| !workload.is_scrape()));
-    for change in ChangedShare::BOTH {
-        let scrapes = table_for(rows, |workload| workload.change() == Some(change));
-        _ = write!(
-            tables,
-            "\nScrapes of 10k counters or 1k histograms, {change}, ms:\n\n{scrapes}"
-        );
+    let mut headings = Vec::from_iter(WORKLOADS.iter().map(Workload::heading));
+    headings.dedup();
+    let mut tables = Vec::new();
+    for heading in headings {
+        let table = table_for(rows, |workload| workload.heading() == heading);
+        tables.push(format!("{heading}:\n\n{table}"));
     }
-    tables
+    tables.join("\n")
 }
 
 fn table_for(rows: &[Row], include: impl Fn(&Workload) -> bool) -> String {

@@ -3,10 +3,13 @@
 //! A rival builds new state for every measurement. No measurement therefore inherits the state of
 //! an earlier one, and no result depends on one lucky memory layout.
 
+use std::hint::black_box;
+
 use bench_workloads::application::Register;
 use bench_workloads::shapes;
 
-use super::Lap;
+use super::workload::bounds_seconds;
+use super::{Lap, Source};
 
 /// One row of the results table: a crate, used in one of the ways its documentation recommends.
 ///
@@ -28,9 +31,29 @@ pub trait Rival {
         None
     }
 
+    /// One histogram of latencies, with exact counts at the workload's 16 bounds.
+    fn exact_histogram(&self) -> Option<Recording> {
+        None
+    }
+
     /// One counter family with the labels `rpc` and `peer`. Each call looks up a series by two
-    /// borrowed strings.
+    /// strings.
     fn labels(&self) -> Option<Recording> {
+        None
+    }
+
+    /// Like `labels`, for histograms like that of `exact_histogram`.
+    fn labelled_histogram(&self, _source: Source) -> Option<Recording> {
+        None
+    }
+
+    /// One gauge, which [`Lap::time_numbered`] sets. A reader sees its value.
+    fn gauge(&self) -> Option<Recording> {
+        None
+    }
+
+    /// One count of work in progress; see [`Recording::in_progress`].
+    fn in_progress(&self) -> Option<Recording> {
         None
     }
 
@@ -50,10 +73,14 @@ pub trait Rival {
         None
     }
 
-    /// Like `scrape_histograms`, in another format. Formats with exponential histograms may use the
-    /// crate's own buckets instead of the 16 fixed ones.
+    /// Like `scrape_histograms`, in another format.
     fn scrape_histograms_as(&self, _format: Format) -> Option<Scrape> {
         None
+    }
+
+    /// The buckets that each scraped histogram must have.
+    fn scraped_bounds(&self) -> Bounds {
+        Bounds::Explicit(bounds_seconds().to_vec())
     }
 
     /// Counters, histograms and gauges inside an application.
@@ -79,6 +106,16 @@ pub enum Format {
     Otlp,
 }
 
+/// The buckets of the histograms in a scrape.
+#[derive(Debug, PartialEq)]
+pub enum Bounds {
+    /// These 16 upper bounds, in the crate's unit, and no other buckets.
+    Explicit(Vec<f64>),
+    /// Exponential buckets, in the formats that have them. This is more output than the other rows
+    /// write, so the row's name must say that it differs.
+    Exponential,
+}
+
 /// A scrape workload: functions that update and render a set of series. The series start empty.
 pub struct Scrape {
     pub update: Update,
@@ -100,7 +137,7 @@ pub struct Recording(Box<dyn Task>);
 /// A `Recording` with its types erased.
 trait Task: Sync {
     fn work(&self, lap: &mut Lap<'_>);
-    fn recorded_calls(&self) -> Option<u64>;
+    fn read(&self) -> Option<u64>;
 }
 
 /// The arguments of [`Recording::new`].
@@ -120,14 +157,14 @@ where
         (self.work)(&self.state, lap);
     }
 
-    fn recorded_calls(&self) -> Option<u64> {
+    fn read(&self) -> Option<u64> {
         (self.read)(&self.state)
     }
 }
 
 impl Recording {
     /// Creates a recording. Each thread calls `work` once to run its [`Lap`], the timed loop.
-    /// `read` returns the number of updates that the metrics report.
+    /// `read` returns the number of updates that the metrics report, or the value of a gauge.
     pub fn new<S, W, R>(state: S, work: W, read: R) -> Self
     where
         S: Sync + 'static,
@@ -135,6 +172,24 @@ impl Recording {
         R: Fn(&S) -> u64 + Sync + 'static,
     {
         Self(Box::new(Parts { state, work, read: move |state: &S| Some(read(state)) }))
+    }
+
+    /// Creates a recording in which each call begins a piece of work and ends it. `begin` returns
+    /// the crate's guard, if it has one, and `read` returns the amount of work in progress.
+    pub fn in_progress<S: Sync + 'static, G>(
+        state: S,
+        begin: impl Fn(&S) -> G + Sync + 'static,
+        end: impl Fn(&S, G) + Sync + 'static,
+        read: impl Fn(&S) -> u64 + Sync + 'static,
+    ) -> Self {
+        // A lap leaves zero behind, which calls that do nothing would too.
+        let guard = begin(&state);
+        assert_eq!(read(&state), 1, "work in progress that a reader sees");
+        end(&state, guard);
+        let work = move |state: &S, lap: &mut Lap<'_>| {
+            lap.time_numbered(state, |state, _| end(state, black_box(begin(state))));
+        };
+        Self::new(state, work, read)
     }
 
     /// Creates a recording that stores nothing and so cannot be checked, for the empty loop.
@@ -151,8 +206,8 @@ impl Recording {
         self.0.work(lap);
     }
 
-    /// Returns the number of calls that a reader sees, or `None` if nothing is stored.
-    pub fn recorded_calls(&self) -> Option<u64> {
-        self.0.recorded_calls()
+    /// Returns what a reader sees, or `None` if nothing is stored.
+    pub fn read(&self) -> Option<u64> {
+        self.0.read()
     }
 }

@@ -11,7 +11,7 @@ use tacho_bench::allocation_count;
 
 use super::measure::Sample;
 use super::workload::{LABEL_PAIRS, LATENCIES, ScrapeKind, VALUES_PER_HISTOGRAM, latencies_ns};
-use super::{Format, Rival, Scrape, messages, processor};
+use super::{Bounds, Format, Rival, Scrape, messages, processor};
 
 /// The number of untimed scrapes before the timed ones. They grow a crate's buffers and fill its
 /// caches.
@@ -23,6 +23,7 @@ pub struct Scraper {
     scrape_kind: ScrapeKind,
     /// `None` means Prometheus text.
     format: Option<Format>,
+    bounds: Bounds,
     /// The share of the series that change between scrapes.
     change: ChangedShare,
     /// The number of update rounds so far, which selects the series that change next.
@@ -45,8 +46,16 @@ impl Scraper {
             (ScrapeKind::Counters, Some(format)) => rival.scrape_counters_as(format),
             (ScrapeKind::Histograms, Some(format)) => rival.scrape_histograms_as(format),
         }?;
-        let mut scraper =
-            Self { scrape, scrape_kind, format, change, update_rounds: 0, expected_total: 0 };
+        let bounds = rival.scraped_bounds();
+        let mut scraper = Self {
+            scrape,
+            scrape_kind,
+            format,
+            bounds,
+            change,
+            update_rounds: 0,
+            expected_total: 0,
+        };
         for series in 0..scrape_kind.series() {
             match scrape_kind {
                 // Use values of one to eight digits. Multiplying by a prime scatters them.
@@ -88,13 +97,17 @@ impl Scraper {
         }
     }
 
-    /// Updates the series once more, and panics unless the next scrape has every update so far.
+    /// Updates the series once more, and panics unless the next scrape has every update so far,
+    /// and the right buckets.
     pub fn check(&mut self) {
         self.update();
         let (scrape_kind, format, expected_total) =
             (self.scrape_kind, self.format, self.expected_total);
         (self.scrape.render)(&mut |bytes| {
-            messages::check(scrape_kind, format, bytes, expected_total)
+            messages::check(scrape_kind, format, bytes, expected_total);
+            if scrape_kind == ScrapeKind::Histograms {
+                messages::check_buckets(format, bytes, &self.bounds);
+            }
         });
     }
 
@@ -125,7 +138,8 @@ impl Scraper {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::tachometer::Tachometer;
+    use crate::harness::workload::bounds_seconds;
+    use crate::tachometer::{DefaultBuckets, Tachometer};
 
     #[test]
     fn every_timed_scrape_follows_an_update() {
@@ -137,6 +151,23 @@ mod tests {
             // The 1,000 histograms start with 64 values each. Updates then precede the warm-up
             // scrapes, the two timed scrapes and the check.
             assert_eq!(scraper.expected_total, 64_000 + (WARM_UP_SCRAPES as u64 + 3) * per_scrape);
+        }
+    }
+
+    #[test]
+    fn other_buckets_fail_the_check() {
+        let passes = |rival: &dyn Rival, format, bounds| {
+            let kind = ScrapeKind::Histograms;
+            let mut scraper = Scraper::new(rival, kind, format, ChangedShare::OnePercent).unwrap();
+            scraper.bounds = bounds;
+            std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| scraper.check())).is_ok()
+        };
+        let bounds = |factor| Bounds::Explicit(bounds_seconds().map(|s| s * factor).to_vec());
+        for format in [None, Some(Format::Protobuf), Some(Format::Otlp)] {
+            assert!(passes(&Tachometer, format, bounds(1.0)));
+            assert!(!passes(&Tachometer, format, bounds(2.0)));
+            assert!(!passes(&DefaultBuckets, format, bounds(1.0)));
+            assert_eq!(passes(&Tachometer, format, Bounds::Exponential), format.is_none());
         }
     }
 

@@ -2,10 +2,12 @@
 //! crate gets the same data.
 
 use std::sync::LazyLock;
+use std::time::Duration;
 
 use bench_workloads::scrape::ChangedShare::{self, All, OnePercent};
 
 use super::Format::{self, OpenMetrics, Otlp, Protobuf};
+use Kind::LabelledHistogram;
 use ScrapeKind::{Counters, Histograms};
 
 /// The number of pregenerated latencies in the histogram workloads. It must be a power of two.
@@ -31,12 +33,31 @@ pub const VALUES_PER_HISTOGRAM: usize = 64;
 pub enum Kind {
     /// Adding one to `count` counters in turn.
     Counters { count: usize },
-    /// Recording a latency.
-    Histogram,
-    /// Incrementing a counter that is looked up by two borrowed label values.
+    /// Incrementing a counter that is looked up by two label values.
     Labels,
+    /// Setting a gauge.
+    Gauge,
+    /// Counting a piece of work in and out again.
+    InProgress,
+    /// Recording a latency, in the crate's usual histogram.
+    Histogram,
+    /// Recording a latency in a histogram that has exact counts at [`BOUNDS_NS`].
+    ExactHistogram,
+    /// The same, in a histogram that is looked up by two label values.
+    LabelledHistogram(Source),
     /// Rendering series after some have been updated. A `format` of `None` means Prometheus text.
     Scrape { scrape_kind: ScrapeKind, format: Option<Format>, change: ChangedShare },
+}
+
+/// Where the latency that a call records comes from.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Source {
+    /// It is generated in advance.
+    Given,
+    /// The call starts and stops a timer.
+    Timer,
+    /// The call times a future that is ready at its first poll.
+    Future,
 }
 
 /// The series in a scrape.
@@ -74,14 +95,19 @@ impl Workload {
     /// Returns whether the workload measures scrapes rather than updates. Scrapes are reported in
     /// milliseconds, and updates in nanoseconds.
     pub fn is_scrape(&self) -> bool {
-        self.change().is_some()
+        matches!(self.kind, Kind::Scrape { .. })
     }
 
-    /// Returns the share of series that change between scrapes, or `None` if this is not a scrape.
-    pub fn change(&self) -> Option<ChangedShare> {
+    /// Returns the heading of the table that has this column.
+    pub fn heading(&self) -> String {
         match self.kind {
-            Kind::Scrape { change, .. } => Some(change),
-            _ => None,
+            Kind::Counters { .. } | Kind::Labels => "Counters, ns".to_owned(),
+            Kind::Gauge | Kind::InProgress => "Gauges, ns".to_owned(),
+            Kind::Histogram | Kind::ExactHistogram => "Histograms, ns".to_owned(),
+            LabelledHistogram(_) => "Histograms with exact buckets, by two labels, ns".to_owned(),
+            Kind::Scrape { change, .. } => {
+                format!("Scrapes of 10k counters or 1k histograms, {change}, ms")
+            }
         }
     }
 }
@@ -102,15 +128,27 @@ const fn scrape(
 
 /// The columns from left to right. In a title, `1T` and `2T` are the number of threads, and `same`
 /// means that every call updates the same counter.
-pub const WORKLOADS: [Workload; 24] = [
+pub const WORKLOADS: [Workload; 36] = [
     column("counter_1t_same", "counter 1T same", Kind::Counters { count: 1 }, 1),
     column("counter_1t_16", "counter 1T 16", Kind::Counters { count: 16 }, 1),
     column("counter_1t_64", "counter 1T 64", Kind::Counters { count: 64 }, 1),
     column("counter_2t_same", "counter 2T same", Kind::Counters { count: 1 }, 2),
-    column("histogram_1t", "histogram 1T", Kind::Histogram, 1),
-    column("histogram_2t", "histogram 2T", Kind::Histogram, 2),
     column("labels_1t", "labels 1T", Kind::Labels, 1),
     column("labels_2t", "labels 2T", Kind::Labels, 2),
+    column("gauge_1t", "set 1T", Kind::Gauge, 1),
+    column("gauge_2t", "set 2T", Kind::Gauge, 2),
+    column("in_progress_1t", "in progress 1T", Kind::InProgress, 1),
+    column("in_progress_2t", "in progress 2T", Kind::InProgress, 2),
+    column("histogram_1t", "histogram 1T", Kind::Histogram, 1),
+    column("histogram_2t", "histogram 2T", Kind::Histogram, 2),
+    column("exact_histogram_1t", "exact buckets 1T", Kind::ExactHistogram, 1),
+    column("exact_histogram_2t", "exact buckets 2T", Kind::ExactHistogram, 2),
+    column("labelled_histogram_1t", "record 1T", LabelledHistogram(Source::Given), 1),
+    column("labelled_histogram_2t", "record 2T", LabelledHistogram(Source::Given), 2),
+    column("labelled_timer_1t", "timer 1T", LabelledHistogram(Source::Timer), 1),
+    column("labelled_timer_2t", "timer 2T", LabelledHistogram(Source::Timer), 2),
+    column("labelled_future_1t", "future 1T", LabelledHistogram(Source::Future), 1),
+    column("labelled_future_2t", "future 2T", LabelledHistogram(Source::Future), 2),
     scrape("scrape_counters_all_changed", "text, 10k", Counters, None, All),
     scrape("scrape_histograms_all_changed", "text, 1k", Histograms, None, All),
     scrape(
@@ -180,13 +218,53 @@ pub fn seconds(ns: u64) -> f64 {
     ns as f64 / 1e9
 }
 
-/// The same latencies in seconds, for crates that record floating-point seconds.
-pub fn latencies_seconds() -> &'static [f64; LATENCIES] {
-    static TABLE: LazyLock<Box<[f64; LATENCIES]>> = LazyLock::new(|| {
-        let values: Vec<f64> = latencies_ns().iter().copied().map(seconds).collect();
-        values.try_into().expect("LATENCIES values")
-    });
-    &TABLE
+/// A type in which a crate takes a latency: nanoseconds as `u64`, seconds as `f64`, or `Duration`.
+pub trait Latency: Copy + 'static {
+    /// Returns [`latencies_ns`] in this type.
+    fn table() -> &'static [Self; LATENCIES];
+
+    fn from_duration(duration: Duration) -> Self;
+}
+
+impl Latency for u64 {
+    fn table() -> &'static [Self; LATENCIES] {
+        latencies_ns()
+    }
+
+    #[inline]
+    fn from_duration(duration: Duration) -> Self {
+        duration.as_nanos() as u64
+    }
+}
+
+impl Latency for f64 {
+    fn table() -> &'static [Self; LATENCIES] {
+        static TABLE: LazyLock<Box<[f64; LATENCIES]>> = LazyLock::new(|| converted(seconds));
+        &TABLE
+    }
+
+    #[inline]
+    fn from_duration(duration: Duration) -> Self {
+        duration.as_secs_f64()
+    }
+}
+
+impl Latency for Duration {
+    fn table() -> &'static [Self; LATENCIES] {
+        static TABLE: LazyLock<Box<[Duration; LATENCIES]>> =
+            LazyLock::new(|| converted(Duration::from_nanos));
+        &TABLE
+    }
+
+    #[inline]
+    fn from_duration(duration: Duration) -> Self {
+        duration
+    }
+}
+
+fn converted<L: std::fmt::Debug>(convert: fn(u64) -> L) -> Box<[L; LATENCIES]> {
+    let values: Vec<L> = latencies_ns().iter().copied().map(convert).collect();
+    values.try_into().expect("LATENCIES values")
 }
 
 /// Upper bounds of the explicit buckets in nanoseconds: 1 µs, doubling up to 32.8 ms.
@@ -208,7 +286,7 @@ pub fn bounds_seconds() -> [f64; BUCKETS] {
 /// The names of the two labels.
 pub const LABEL_NAMES: [&str; 2] = ["rpc", "peer"];
 
-/// The `(rpc, peer)` combinations of label values. The measured crates only borrow them.
+/// The `(rpc, peer)` combinations of label values.
 pub fn label_pairs() -> &'static [(String, String); LABEL_PAIRS] {
     const RPCS: [&str; 10] = [
         "append_entries",
