@@ -5,6 +5,7 @@
 //! body can be boxed into the original type again. So is tonic's body inside tonic's interceptor.
 
 use super::body::FollowedBody;
+use super::nesting::is_in_service;
 use super::request::InFlightRequest;
 use super::upload::UploadState;
 use http::Response;
@@ -12,7 +13,7 @@ use http_body::{Body, Frame, SizeHint};
 use std::any::TypeId;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, Waker};
 
 /// Ends `in_flight`, or arranges for it to be recorded when the body of `response` ends. Returns `false`
 /// instead if that body has neither axum's nor tonic's type.
@@ -65,7 +66,7 @@ pub(super) fn watch_upload<B>(body: &mut B, is_grpc: bool) -> Option<Arc<UploadS
 }
 
 /// The body of a request. It fails if the client leaves before it has sent all of it.
-struct Upload<B: Body, E> {
+struct Upload<B: Body + Unpin, E> {
     body: B,
     state: Arc<UploadState>,
     unwrap_error: fn(B::Error) -> E,
@@ -104,7 +105,7 @@ impl Messages {
     }
 }
 
-impl<B: Body + Default, E> Upload<B, E> {
+impl<B: Body + Default + Unpin, E> Upload<B, E> {
     #[inline]
     fn watch(
         body: &mut B,
@@ -148,6 +149,18 @@ impl<B: Body<Data = bytes::Bytes> + Unpin, E> Body for Upload<B, E> {
 
     fn size_hint(&self) -> SizeHint {
         self.body.size_hint()
+    }
+}
+
+impl<B: Body + Unpin, E> Drop for Upload<B, E> {
+    /// If the service gives up its wait, finds out whether the client's data was there.
+    fn drop(&mut self) {
+        if self.state.is_starved() && is_in_service() && !std::thread::panicking() {
+            let context = &mut Context::from_waker(Waker::noop());
+            if let found @ Poll::Ready(Some(Ok(_))) = Pin::new(&mut self.body).poll_frame(context) {
+                self.state.note_poll(&found);
+            }
+        }
     }
 }
 

@@ -80,6 +80,10 @@
 //! not counted if its upload has taken most of the time. The layer sees this only if the request's body
 //! has axum's or tonic's type. If another task reads the body, a slow upload still makes a request late.
 //!
+//! A wait includes any time in which the runtime is blocked, just as a request that a blocked runtime has
+//! not yet read is not seen at all. A [canary](crate::canary) detects such a runtime. A timeout (408, 504 or a
+//! drop at the `grpc-timeout`) does count if a last poll of the body finds that the client's data was there.
+//!
 //! A gRPC client that has sent a message may be waiting for an answer with its input open. Such a call
 //! can be overdue, and its timeouts count. It is left out only if it is dropped while the handler itself
 //! waits for the next message and has not returned its response: that is how a stalled upload looks.

@@ -159,11 +159,10 @@ impl InFlightRequest {
 
     /// Called before each poll of the service, so that a poll that blocks can be overdue.
     pub(super) fn end_wait_for_upload(&mut self) {
-        if let Some(upload) = &self.upload
-            && upload.is_waiting()
-            && self.can_be_late()
-        {
-            upload.end_wait(self.started_at.elapsed_ns());
+        let Some(upload) = &self.upload else { return };
+        upload.forget_new_data();
+        if upload.is_waiting() && self.can_be_late() {
+            upload.end_wait(self.started_at.elapsed_ns(), self.timeout_ns);
             if self.waiting.is_none() && !self.is_own {
                 self.waiting = self.route.start_waiting();
             }
@@ -316,8 +315,11 @@ impl InFlightRequest {
         let outcome = Outcome::of_status(status);
         let Some(upload) = &self.upload else { return outcome };
         let has_timed_out = self.verdict == Verdict::Open && matches!(status, "408" | "504");
-        let has_given_up =
-            outcome == Outcome::Cancelled || (has_timed_out && !upload.may_await_answer());
+        let has_given_up = if outcome == Outcome::Cancelled {
+            !upload.has_found_data_after_deadline()
+        } else {
+            has_timed_out && !upload.may_await_answer() && !upload.has_found_data()
+        };
         let is_excused = has_given_up && upload.is_stalled() && !self.is_late;
         if is_excused || self.is_blamed_on_upload(status) {
             return Outcome::Unjudged;
@@ -369,12 +371,18 @@ impl InFlightRequest {
             Outcome::Late
         } else if elapsed_ns < deadline_ns {
             outcome
-        } else if own_ns >= waited_ns {
+        } else if own_ns >= waited_ns || self.has_timed_out_in_block(outcome) {
             Outcome::Late
         } else {
             // The client has spent most of the time until its deadline on the upload.
             Outcome::Unjudged
         }
+    }
+
+    /// Whether a timeout has ended a call whose upload was waiting for a blocked runtime at its deadline.
+    fn has_timed_out_in_block(&self, outcome: Outcome) -> bool {
+        matches!(outcome, Outcome::Late | Outcome::Cancelled)
+            && self.upload.as_ref().is_some_and(|upload| upload.has_found_data_after_deadline())
     }
 
     /// Whether a call that is dropped at this age is dropped because of its deadline.

@@ -47,8 +47,9 @@ where
 pin_project! {
     /// The response future of an [`HttpService`].
     pub struct HttpFuture<F> {
+        // `None` after a result that has ended a wait for the upload.
         #[pin]
-        inner: F,
+        inner: Option<F>,
         in_flight: Option<InFlightRequest>,
     }
 }
@@ -71,7 +72,7 @@ impl<F> HttpFuture<F> {
         if let (Some(in_flight), Some(entered)) = (&mut in_flight, entered) {
             in_flight.leave_service(entered);
         }
-        HttpFuture { inner, in_flight }
+        HttpFuture { inner: Some(inner), in_flight }
     }
 
     /// Polls the inner service for the head (the status and headers) of the response. On success,
@@ -85,13 +86,20 @@ impl<F> HttpFuture<F> {
     where
         F: Future<Output = Result<T, E>>,
     {
-        let this = self.project();
-        let Some(in_flight) = this.in_flight else { return this.inner.poll(context) };
+        let mut this = self.project();
+        let Some(inner) = this.inner.as_mut().as_pin_mut() else { return Poll::Pending };
+        let Some(in_flight) = this.in_flight else { return inner.poll(context) };
         if in_flight.upload.is_some() {
             in_flight.end_wait_for_upload();
         }
         let entered = in_flight.enter_service();
-        let mut polled = this.inner.poll(context);
+        let mut polled = inner.poll(context);
+        if polled.is_ready() && in_flight.upload.as_ref().is_some_and(|upload| upload.is_starved())
+        {
+            // A timeout can answer without polling the handler. Dropping the handler gives its body a
+            // last poll.
+            this.inner.set(None);
+        }
         in_flight.leave_service(entered);
         match &mut polled {
             Poll::Pending => {

@@ -3,6 +3,9 @@
 //! The request's body reports each poll. The service waits for its client if its own last poll has found
 //! the body pending. If another task reads the body, that says less: the service may be waiting for that
 //! task, or for anything else.
+//!
+//! A blocked runtime looks like a silent client, because it also reads the socket. They only differ
+//! afterwards, when the client's data is there as soon as a timeout ends the wait.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 
@@ -20,6 +23,10 @@ pub(super) struct UploadState {
     is_awaited: AtomicBool,
     /// Whether its last pending poll has left it waiting for the body.
     is_waiting: AtomicBool,
+    /// Whether the body has had data since the end of that wait.
+    has_new_data: AtomicBool,
+    /// Whether the `grpc-timeout` has passed during that wait.
+    has_passed_deadline: AtomicBool,
     /// The age of the request when that wait began.
     waiting_since_ns: AtomicU64,
     /// The total time of the waits that have ended.
@@ -43,7 +50,8 @@ impl UploadState {
             }
             Poll::Pending => self.is_detached.store(true, Relaxed),
             Poll::Ready(Some(Err(_))) => self.has_failed.store(true, Relaxed),
-            Poll::Ready(_) => {}
+            Poll::Ready(Some(Ok(_))) => self.has_new_data.store(true, Relaxed),
+            Poll::Ready(None) => {}
         }
     }
 }
@@ -61,13 +69,33 @@ impl UploadState {
         self.is_waiting.load(Relaxed)
     }
 
+    /// Whether the service waits for the body, and its last poll of that has found nothing.
+    pub(super) fn is_starved(&self) -> bool {
+        self.is_waiting() && self.is_pending.load(Relaxed)
+    }
+
     pub(super) fn begin_wait(&self, elapsed_ns: u64) {
         self.waiting_since_ns.store(elapsed_ns, Relaxed);
     }
 
-    pub(super) fn end_wait(&self, elapsed_ns: u64) {
-        let wait_ns = elapsed_ns.saturating_sub(self.waiting_since_ns.load(Relaxed));
-        self.waited_ns.store(self.waited_ns() + wait_ns, Relaxed);
+    pub(super) fn end_wait(&self, elapsed_ns: u64, timeout_ns: u64) {
+        let since_ns = self.waiting_since_ns.load(Relaxed);
+        self.waited_ns.store(self.waited_ns() + elapsed_ns.saturating_sub(since_ns), Relaxed);
+        self.has_passed_deadline.store(since_ns < timeout_ns && timeout_ns <= elapsed_ns, Relaxed);
+    }
+
+    pub(super) fn forget_new_data(&self) {
+        self.has_new_data.store(false, Relaxed);
+    }
+
+    /// Whether the client's data was there when the last wait ended, and the client has not left.
+    pub(super) fn has_found_data(&self) -> bool {
+        self.has_new_data.load(Relaxed) && !self.is_detached.load(Relaxed) && !self.has_failed()
+    }
+
+    /// Whether that wait has also outlasted the deadline, at which a running server would have ended it.
+    pub(super) fn has_found_data_after_deadline(&self) -> bool {
+        self.has_found_data() && self.has_passed_deadline.load(Relaxed)
     }
 
     pub(super) fn waited_ns(&self) -> u64 {

@@ -2,6 +2,8 @@
 //!
 //! A server and its clients run on one thread, whose timers stand still until the test moves them.
 
+#[cfg(unix)]
+mod blocked;
 mod stacks;
 
 use crate::grpc::ByteCodec;
