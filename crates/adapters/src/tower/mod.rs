@@ -12,7 +12,7 @@
 //! ```
 //!
 //! With the `axum` feature, the route template defaults to axum's `MatchedPath`, so
-//! `Router::new().route(…).layer(layer)` is enough.
+//! `Router::new().route(…).layer(layer)` is enough. Add it [outside timeouts and load shedders](HttpLayer).
 //!
 //! | Series | Meaning |
 //! |---|---|
@@ -153,6 +153,11 @@ pub fn traceparent(headers: &HeaderMap, _: &Extensions) -> Option<TraceContext> 
 }
 
 /// A layer that records HTTP metrics. See the [module documentation](self).
+///
+/// **Put it outside every layer that can answer a request**, such as a timeout, a load shedder or an
+/// interceptor. That is the last call of axum's `Router::layer`, or the first layer of a `ServiceBuilder` or
+/// of tonic's server. Otherwise a timeout counts as a cancellation, and a refused request is not counted.
+/// There is no warning, because the layer cannot tell these from a client that leaves or stays away.
 ///
 /// Clones record into the same series.
 #[derive(Clone)]
