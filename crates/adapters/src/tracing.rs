@@ -47,8 +47,10 @@
 //! dropped. If a child in another task outlives the handle, the span is recorded when that child
 //! closes, and ends with its own work: at its last exit, or with the last child that has run inside it.
 //! A span that was never entered lasts until it closes. Give a spawned task a span with `parent: None`
-//! to avoid this estimate. That also matters if the layer's filter hides the task's span and another
-//! layer enables it, because the task then counts as a part of its parent.
+//! to avoid this estimate.
+//!
+//! If the layer's filter hides the task's span and another layer enables it, the parent lasts as long as the
+//! task. The layer then gets the same calls as for a request that hangs, which must not look fast.
 //!
 //! A task that holds a clone of the span, as with `in_current_span()`, is part of the duration.
 //!

@@ -127,12 +127,19 @@ fn a_duration_leaves_out_spawned_tasks() {
 /// Runs `work`, which moves the clock to a second by calling its argument. Returns the seconds that
 /// the span `request` has lasted.
 fn seconds_of_request(work: impl FnOnce(&dyn Fn(u64))) -> u64 {
+    seconds_of_request_at_level(LevelFilter::TRACE, work)
+}
+
+/// The same for a layer with the filter `level`, beside a log layer that enables every span.
+fn seconds_of_request_at_level(level: LevelFilter, work: impl FnOnce(&dyn Fn(u64))) -> u64 {
     let now = Rc::new(Cell::new(0));
     let _clock = TimerClock::install({
         let now = now.clone();
         move || Duration::from_secs(now.get())
     });
-    let metrics = record(MetricsLayer::builder(), || work(&|second| now.set(second)));
+    let metrics = Registry::new();
+    let layer = MetricsLayer::new(&metrics).unwrap().with_filter(level);
+    with_default(registry().with(Log::default()).with(layer), || work(&|second| now.set(second)));
     let snapshot = manual_engine(&metrics).refresh();
     let spans = snapshot.histogram_with(DURATION, &[("span", "request")]).unwrap();
     assert_eq!(spans.count(), 1);
@@ -215,6 +222,36 @@ fn a_span_that_a_task_keeps_open_lasts_as_long_as_its_own_work() {
                 drop(job);
             });
             assert_eq!(seconds, 2, "{has_explicit_parent}");
+        }
+    });
+}
+
+#[test]
+fn a_task_that_the_filter_hides_can_lengthen_a_span_but_never_hides_a_hang() {
+    run_isolated(|| {
+        // The layer's level, whether the task has a parent, when the request is dropped, and its duration.
+        for (level, has_parent, dropped_at, expected) in [
+            (LevelFilter::DEBUG, true, 2, 2),
+            (LevelFilter::INFO, false, 2, 2),
+            (LevelFilter::INFO, false, 60, 60),
+            // The layer gets the same calls at the same times in these two, so one has to be wrong.
+            (LevelFilter::INFO, true, 60, 60),
+            (LevelFilter::INFO, true, 2, 60),
+        ] {
+            let seconds = seconds_of_request_at_level(level, |at| {
+                let request = info_span!("request").entered();
+                let task = match has_parent {
+                    true => tracing::debug_span!("task"),
+                    false => tracing::debug_span!(parent: None, "task"),
+                };
+                at(2);
+                let request = request.exit();
+                at(dropped_at);
+                drop(request);
+                at(60);
+                drop(polled(task));
+            });
+            assert_eq!(seconds, expected, "{level} {has_parent} {dropped_at}");
         }
     });
 }
