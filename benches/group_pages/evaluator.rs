@@ -1,11 +1,12 @@
 //! Starts the server that scrapes the nodes and evaluates the rules.
 
 use std::process::{Command, Stdio};
+use std::time::Duration;
 use test_support::servers::Server;
 
 /// Of both scrapes and evaluations.
-pub const PROMETHEUS_INTERVAL: &str = "15s";
-pub const FLEET_INTERVAL: &str = "5s";
+pub const PROMETHEUS_INTERVAL: Duration = Duration::from_secs(15);
+pub const FLEET_INTERVAL: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Copy, Debug)]
 pub enum Evaluator {
@@ -16,6 +17,15 @@ pub enum Evaluator {
 }
 
 impl Evaluator {
+    /// Returns the time in which the server learns of a change: one interval for the scrape, one for the
+    /// evaluation, and one to spare.
+    pub fn delay(self) -> Duration {
+        match self {
+            Evaluator::Prometheus => 3 * PROMETHEUS_INTERVAL,
+            Evaluator::Fleet => 3 * FLEET_INTERVAL,
+        }
+    }
+
     /// `targets` are the `--target` arguments for `tacho`.
     pub fn start(self, tacho: &str, targets: &[String]) -> Server {
         match self {
@@ -33,8 +43,7 @@ fn start_prometheus(tacho: &str, targets: &[String]) -> Server {
             "prometheus",
             "--bundle",
             "raft",
-            "--interval",
-            PROMETHEUS_INTERVAL,
+            &format!("--interval={PROMETHEUS_INTERVAL:?}"),
         ]);
         generate.args(targets).arg("--out").arg(folder).stdout(Stdio::null());
         let status = generate.status().unwrap_or_else(|error| panic!("{tacho}: {error}"));
@@ -49,7 +58,10 @@ fn start_prometheus(tacho: &str, targets: &[String]) -> Server {
 fn start_fleet(tacho: &str, targets: &[String]) -> Server {
     Server::start_with_ready_path("fleet", 1, "/api/v1/alerts", |folder, ports| {
         let mut command = Command::new(tacho);
-        command.current_dir(folder).args(["fleet", "--interval", FLEET_INTERVAL]).args(targets);
+        command
+            .current_dir(folder)
+            .args(["fleet", &format!("--interval={FLEET_INTERVAL:?}")])
+            .args(targets);
         command.arg(format!("--listen={}", ports[0]));
         command
     })

@@ -2,7 +2,7 @@
 //!
 //! `cargo bench --bench group_pages -- TACHO` needs the absolute path of `tacho`, and `prometheus` on the `PATH`.
 //! Each fault has three processes and an [evaluator] of its own. So does each kind of routine work, which must
-//! neither page nor blame a node that runs. All run side by side, for fourteen minutes. The times follow from
+//! neither page nor get a wrong [diagnosis](diagnoses). All run side by side, for fourteen minutes. The times follow from
 //! intervals and timeouts, so a debug build will do.
 //!
 //! `TACHO GROUPS TEXT...` sets the number of groups, and runs only the scenarios with any such text in their title.
@@ -10,6 +10,7 @@
 //! `cargo bench --bench group_pages -- cost GROUPS` measures the [cost] of monitoring the same nodes.
 
 mod cost;
+mod diagnoses;
 mod disk;
 mod evaluator;
 mod node;
@@ -34,6 +35,9 @@ fn group_name(group: usize) -> String {
 
 /// Runs the scenarios whose title contains one of the `texts`, or all if there is none.
 fn measure(tacho: &str, groups: usize, texts: &[String]) -> Result {
+    if !node::GROUP_COUNTS.contains(&groups) {
+        return Err(format!("the number of groups must be in {:?}", node::GROUP_COUNTS).into());
+    }
     let mut plans = Plan::all();
     plans.retain(|plan| texts.is_empty() || texts.iter().any(|text| plan.title().contains(text)));
     if plans.is_empty() {
@@ -42,7 +46,7 @@ fn measure(tacho: &str, groups: usize, texts: &[String]) -> Result {
     let election = node::TICK * node::ELECTION_TICKS as u32;
     println!("{groups} groups, {BUSY_GROUPS} of them busy; elections after {election:?} or more");
     println!(
-        "Prometheus scrapes and evaluates every {PROMETHEUS_INTERVAL}, and the fleet every {FLEET_INTERVAL}. \
+        "Prometheus scrapes and evaluates every {PROMETHEUS_INTERVAL:?}, and the fleet every {FLEET_INTERVAL:?}. \
          Each of the two steps delays a page by up to that, by chance."
     );
     println!(

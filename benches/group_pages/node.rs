@@ -11,6 +11,7 @@ use raft::storage::MemStorage;
 use raft::{Config, RawNode, StateRole};
 use std::collections::{BTreeMap, VecDeque};
 use std::net::{SocketAddr, UdpSocket};
+use std::ops::RangeInclusive;
 use std::sync::mpsc::{self, TryRecvError};
 use std::time::{Duration, Instant};
 use tachometer::facade::consensus::{Groups, PendingRequest, Reply, Requests};
@@ -30,6 +31,8 @@ const CLIENT_TIMEOUT: Duration = Duration::from_secs(5);
 const MAX_DATAGRAM_BYTES: usize = 65_507;
 /// While groups come and go, one of the last this many is replaced in each tick, the oldest first.
 const PASSING_GROUPS: usize = 50;
+/// With fewer groups, busy ones would come and go. With more, the numbers of new ones would outgrow a `u16`.
+pub const GROUP_COUNTS: RangeInclusive<usize> = BUSY_GROUPS + PASSING_GROUPS..=60_000;
 
 struct Write {
     index: u64,

@@ -9,7 +9,7 @@ const FAULTY_FOR: Duration = Duration::from_secs(150);
 const ABSENCES: [Duration; 3] = [Duration::from_secs(30), Duration::from_secs(80), LONGEST_ABSENCE];
 const LONGEST_ABSENCE: Duration = Duration::from_secs(600);
 /// Promoted groups keep their series for a minute, and the rules look back for another.
-const AFTER_RETURN: Duration = Duration::from_secs(120);
+pub const AFTER_RETURN: Duration = Duration::from_secs(120);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Fault {
@@ -93,12 +93,8 @@ impl Plan {
         format!("{:?}: {}{away}", self.evaluator, self.fault.title())
     }
 
-    /// Returns for how long the alerts are watched after the fault begins.
+    /// Returns for how long the alerts are watched after the fault begins, unless the node returns.
     pub fn span(self) -> Duration {
-        if self.fault.is_routine() {
-            self.away.unwrap_or(LONGEST_ABSENCE) + AFTER_RETURN
-        } else {
-            FAULTY_FOR
-        }
+        if self.fault.is_routine() { LONGEST_ABSENCE + AFTER_RETURN } else { FAULTY_FOR }
     }
 }

@@ -1,19 +1,17 @@
 //! Runs one [`Plan`], and judges the alerts and the diagnosis.
 
-use crate::evaluator::Evaluator;
-use crate::plan::{Fault, Plan};
+use crate::diagnoses::{self, Absence, Diagnosis};
+use crate::plan::{AFTER_RETURN, Fault, Plan};
 use crate::{FAULTY_GROUP, Result, group_name, process};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
-use std::process::Command;
 use std::time::{Duration, Instant};
 use test_support::http::client::Client;
 use test_support::prometheus::server::query;
 
 pub const HEALTHY_FOR: Duration = Duration::from_secs(90);
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
-const DIAGNOSIS_INTERVAL: Duration = Duration::from_secs(15);
 
 /// The alerts of one name and severity that have fired.
 struct Fired {
@@ -28,10 +26,13 @@ struct Scenario<'a> {
     groups: usize,
     /// The address of the server that evaluates the rules.
     server: SocketAddr,
+    /// When the healthy time began, and then when the fault did.
+    began: Instant,
     /// By severity and name.
     fired: BTreeMap<(String, String), Fired>,
-    /// Each node and known cause that `tacho diagnose` has named.
-    blamed: BTreeSet<(String, String)>,
+    /// When each critical alert was first and last seen to be pending.
+    pending: BTreeMap<String, [Duration; 2]>,
+    diagnoses: Vec<Diagnosis>,
 }
 
 /// Runs `plan` on three new nodes with this many `groups`, and prints the alerts. Fails if they are wrong.
@@ -41,38 +42,63 @@ pub fn run(plan: Plan, tacho: &str, groups: usize) -> Result {
         process::start_three(plan.fault.election_ticks(), groups, "history.enabled = false")?;
     let targets = Vec::from_iter(nodes.iter().map(|node| format!("--target={}", node.listener)));
     let server = plan.evaluator.start(tacho, &targets);
-    let (fired, blamed) = Default::default();
-    let mut scenario = Scenario { plan, tacho, groups, server: server.address, fired, blamed };
+    let begin_watching = || {
+        let (fired, pending, diagnoses) = Default::default();
+        let (server, began) = (server.address, Instant::now());
+        Scenario { plan, tacho, groups, server, began, fired, pending, diagnoses }
+    };
 
-    scenario.watch(HEALTHY_FOR)?;
-    let (served, fired) = (scenario.served_groups(), scenario.fired.keys());
-    if served != groups || !scenario.fired.is_empty() {
+    let mut healthy = begin_watching();
+    healthy.watch(HEALTHY_FOR)?;
+    let (served, fired) = (healthy.served_groups(), healthy.fired.keys());
+    if served != groups || !healthy.fired.is_empty() {
         return Err(format!("without a fault, {served} are served and {fired:?} fired").into());
     }
+    diagnoses::check(&healthy.diagnoses, None, plan.evaluator)
+        .map_err(|error| format!("without a fault, {error}"))?;
 
+    let mut scenario = begin_watching();
     for id in plan.fault.nodes() {
         nodes[id - 1].begin(plan.fault)?;
     }
-    std::thread::scope(|scope| {
-        let watcher = scope.spawn(|| scenario.watch(plan.span()));
-        if let Some(away) = plan.away {
-            process::bring_back(&mut nodes, plan.fault.nodes()[0] - 1, away)?;
+    let node = plan.fault.nodes()[0];
+    let mut absence = None;
+    if let Some(away) = plan.away {
+        std::thread::scope(|scope| {
+            let reboot = scope.spawn(|| process::bring_back(&mut nodes, node - 1, away));
+            scenario.watch_until(|| reboot.is_finished())?;
+            reboot.join().map_err(|_| "the reboot panicked")?
+        })?;
+        absence = Some(Absence { node, span: Duration::ZERO..scenario.began.elapsed() });
+        scenario.watch(AFTER_RETURN)?;
+    } else {
+        scenario.watch(plan.span())?;
+        if plan.fault == Fault::SlowElections {
+            absence = Some(Absence { node, span: Duration::ZERO..scenario.began.elapsed() });
         }
-        watcher.join().map_err(|_| "the server did not answer")?
-    })?;
-    if scenario.report() { Ok(()) } else { Err("the alerts are wrong".into()) }
+    }
+    if !scenario.report(absence.as_ref()) {
+        return Err("the alerts are wrong".into());
+    }
+    diagnoses::check(&scenario.diagnoses, absence.as_ref(), plan.evaluator)
 }
 
 impl Scenario<'_> {
     fn watch(&mut self, span: Duration) -> Result {
-        let began = Instant::now();
-        let mut diagnosed_at = began;
-        while began.elapsed() < span {
+        let end = Instant::now() + span;
+        self.watch_until(|| Instant::now() >= end)
+    }
+
+    fn watch_until(&mut self, is_over: impl Fn() -> bool) -> Result {
+        let Plan { fault, evaluator, .. } = self.plan;
+        let mut diagnosed_at = Instant::now();
+        while !is_over() {
             std::thread::sleep(POLL_INTERVAL);
-            self.poll(began.elapsed())?;
-            if self.plan.fault.is_routine() && diagnosed_at.elapsed() >= DIAGNOSIS_INTERVAL {
-                self.diagnose()?;
+            self.poll(self.began.elapsed())?;
+            if fault.is_routine() && diagnosed_at.elapsed() >= diagnoses::INTERVAL {
                 diagnosed_at = Instant::now();
+                let after = self.began.elapsed();
+                self.diagnoses.push(Diagnosis::run(self.tacho, evaluator, self.server, after)?);
             }
         }
         Ok(())
@@ -82,27 +108,13 @@ impl Scenario<'_> {
         let response = Client::connect(self.server).get_until_close("/api/v1/alerts");
         let json: Value = serde_json::from_str(&response.body)?;
         for alert in json["data"]["alerts"].as_array().ok_or(response.body)? {
+            let label = |name| alert["labels"][name].as_str().unwrap_or("none").to_owned();
             if alert["state"] == "firing" {
-                let label = |name| alert["labels"][name].as_str().unwrap_or("none").to_owned();
                 let entry = self.fired.entry((label("severity"), label("alertname")));
                 let fired = entry.or_insert(Fired { after, groups: BTreeSet::new() });
                 fired.groups.insert(label("group"));
-            }
-        }
-        Ok(())
-    }
-
-    fn diagnose(&mut self) -> Result {
-        let server = match self.plan.evaluator {
-            Evaluator::Prometheus => format!("--prometheus={}", self.server),
-            Evaluator::Fleet => format!("--url={}", self.server),
-        };
-        let output = Command::new(self.tacho).args(["diagnose", "--json", &server]).output()?;
-        let json: Value = serde_json::from_slice(&output.stdout)?;
-        for fault in json["faults"].as_array().ok_or("the diagnosis has no list of faults")? {
-            let field = |name| fault[name].as_str().unwrap_or("none").to_owned();
-            if fault["cause"] != "unknown" {
-                self.blamed.insert((field("node"), field("cause")));
+            } else if label("severity") == "critical" {
+                self.pending.entry(label("alertname")).or_insert([after; 2])[1] = after;
             }
         }
         Ok(())
@@ -113,8 +125,8 @@ impl Scenario<'_> {
         served.unwrap_or(0.0) as usize
     }
 
-    /// Prints the alerts, and returns whether they are right.
-    fn report(&self) -> bool {
+    /// Prints the alerts and the diagnoses, and returns whether the alerts are right.
+    fn report(&self, absence: Option<&Absence>) -> bool {
         let (mut pages, mut named) = (Vec::new(), BTreeSet::new());
         let served = self.served_groups();
         // The lock keeps the reports of other scenarios out of this one.
@@ -127,21 +139,26 @@ impl Scenario<'_> {
                 named.extend(groups.iter().filter(|name| name.starts_with("orders/")).cloned());
             }
         }
+        if self.plan.fault.is_routine() {
+            for (name, times) in &self.pending {
+                let [first, last] = times.map(|time| time.as_secs_f64());
+                println!("  {first:>5.1} s  pending {name}, last after {last:.1} s");
+            }
+        }
+        diagnoses::print_changes(&self.diagnoses);
+        if let Some(Absence { node, span }) = absence.filter(|_| self.plan.away.is_some()) {
+            println!("  node {node} returned after {:.0?}", span.end);
+        }
         match pages.iter().min() {
             Some(first) => println!("  paged after {:.0} s", first.as_secs_f64()),
-            None => println!("  no page in {:?}", self.plan.span()),
-        }
-        for (node, cause) in &self.blamed {
-            println!("  blamed node {node}: {cause}");
+            None => println!("  no page in {:.0?}", self.began.elapsed()),
         }
         match self.plan.fault {
-            Fault::Moves | Fault::Churn => pages.is_empty() && self.blamed.is_empty(),
-            Fault::SlowElections => pages.is_empty() && self.blamed.iter().all(|it| it.0 == "3"),
+            Fault::Moves | Fault::Churn | Fault::SlowElections => pages.is_empty(),
             Fault::Reboot => {
                 let has_returned =
                     query(self.server, "count(raft_groups_expected > 0)") == Some(3.0);
-                let is_quiet = pages.is_empty() && self.blamed.iter().all(|it| it.0 == "3");
-                is_quiet && has_returned && served == self.groups
+                pages.is_empty() && has_returned && served == self.groups
             }
             Fault::Quorum | Fault::Apply => named == BTreeSet::from([group_name(FAULTY_GROUP)]),
             Fault::Death => !pages.is_empty(),
