@@ -1,9 +1,9 @@
 // @ts-check
-// The overview of a Raft cluster: a table with a row for each node, and a panel of the total throughput.
+// The overview of a Raft cluster: a table with a row for each node, and a panel of the total throughput. A chain's table has the same base.
 
 import { ask } from "./api.js";
-import { failure, make } from "./dom.js";
-import { inUnit, usualSeverity } from "./format.js";
+import { failure, make, tableOf } from "./dom.js";
+import { inUnit, usualSeverity, written } from "./format.js";
 import { factsQuery, membersOf, replicasOf } from "./members.js";
 import { labelRoles, learnIds } from "./nodes.js";
 import { filtered } from "./promql.js";
@@ -19,8 +19,8 @@ const DISK_WINDOW = 120;
 /** A log write that has been in progress for this many seconds is shown instead of the latency of finished writes. */
 const STUCK = 1;
 const HEADINGS = [
-  ["Node"], ["State"], ["Leads", "The number of groups that the node leads"],
-  ["Lag", "The age of the oldest entry that the node is missing"], ["Disk max", "The longest recent append to the log"],
+  ["Node"], ["State"], ["Leads", "number", "The number of groups that the node leads"],
+  ["Lag", "number", "The age of the oldest entry that the node is missing"], ["Disk max", "number", "The longest recent append to the log"],
 ];
 
 /**
@@ -92,39 +92,71 @@ function row({ cluster, id, instance, state: own, tone, note, leads, lag, disk, 
     make("th", { scope: "row" }, make("bdi", {}, name), place ? make("bdi", { class: "quiet" }, ` ${place}`) : null),
     make("td", {}, make("span", { class: `badge ${cause && tone === "good" ? "" : tone}` }, word), mark(cause),
       note ? make("span", { class: "quiet" }, ` ${note}`) : null),
-    make("td", { class: "number" }, leads?.toLocaleString("en") ?? "–"),
+    make("td", { class: "number" }, written(leads)),
     make("td", { class: "number" }, inUnit(lag, "seconds")),
     make("td", { class: isStuck ? "number error" : "number" }, isStuck ? `stuck ${inUnit(writing, "seconds")}` : inUnit(disk, "seconds"),
       median === undefined ? null : make("span", { class: "quiet" }, `median ${inUnit(median, "seconds")}`)));
 }
 
-export class NodeTable {
+/** A table whose rows come from one query. */
+export class QueriedTable {
+  /**
+   * @param {string} title
+   * @param {string[][]} headings
+   * @param {number} [tabindex] 0 if the rows can scroll.
+   */
+  constructor(title, headings, tabindex) {
+    /** The time and the filter of the rows. */
+    this.shown = "";
+    /** The next query starts no earlier than this time of `performance.now()`. */
+    this.restsUntil = 0;
+    /** @type {HTMLElement} */
+    this.title = make("h4", {}, title);
+    /** @type {HTMLElement} */
+    this.rows = make("tbody");
+    /** @type {HTMLElement} */
+    this.problem = make("div");
+    /** @type {HTMLElement} */
+    this.element = make("article", { id: title.toLowerCase(), "aria-label": title }, this.title,
+      make("div", { class: "table", tabindex }, tableOf(headings, this.rows)), this.problem);
+  }
+
+  /**
+   * Calls `load`, unless the table rests or already shows what is `wanted`.
+   * @param {string} wanted
+   * @param {() => Promise<void>} load
+   */
+  async refresh(wanted, load) {
+    const started = performance.now();
+    if (wanted === this.shown || started < this.restsUntil) return;
+    this.restsUntil = Infinity;
+    try {
+      await load();
+      this.shown = wanted;
+    } catch (error) {
+      this.problem.replaceChildren(failure(/** @type {Error & { query: string }} */ (error)));
+    } finally {
+      // Rest for as long as the query took, so that the table does not keep a large process busy.
+      this.restsUntil = performance.now() + (performance.now() - started);
+    }
+  }
+}
+
+export class NodeTable extends QueriedTable {
   /**
    * @param {string} prefix The prefix of the Raft bundle's metrics.
    * @param {() => void} onNewIds Called when the table has learned which node runs on an instance.
    */
   constructor(prefix, onNewIds) {
+    super("Nodes", HEADINGS);
     this.prefix = prefix;
     this.onNewIds = onNewIds;
-    /** The time and the filter of the rows. */
-    this.shown = "";
-    /** The next query starts no earlier than this time of `performance.now()`. */
-    this.restsUntil = 0;
     /** A table of many groups waits until `until` for newer data, unless the user changes the `selection`. */
     this.kept = { selection: "", until: 0 };
     /** @type {Member[]} */
     this.members = [];
     /** The causes to mark. @type {Cause[]} */
     this.causes = [];
-    /** @type {HTMLElement} */
-    this.rows = make("tbody");
-    /** @type {HTMLElement} */
-    this.problem = make("div");
-    const headings = HEADINGS.map(([text, title]) => make("th", { scope: "col", class: title && "number", title }, text));
-    /** @type {HTMLElement} */
-    this.element = make("article", { id: "nodes", "aria-label": "Nodes" },
-      make("h4", {}, "Nodes"),
-      make("div", { class: "table" }, make("table", {}, make("thead", {}, make("tr", {}, ...headings)), this.rows)), this.problem);
   }
 
   /**
@@ -141,23 +173,14 @@ export class NodeTable {
     const filter = Object.fromEntries(Object.entries(state.filter).filter(([name]) => labelRoles.groups.includes(name)));
     // The diagnosis of a disk may compare the nodes' medians.
     const hasMedian = this.causes.some(({ diagnosis }) => diagnosis?.cause === "disk");
-    const wanted = JSON.stringify([time, filter, hasMedian]);
     const selection = JSON.stringify([state.to, filter]);
     const started = performance.now();
     if (selection === this.kept.selection && started < this.kept.until) return;
-    if (wanted === this.shown || started < this.restsUntil) return;
-    this.restsUntil = Infinity;
-    try {
+    await this.refresh(JSON.stringify([time, filter, hasMedian]), async () => {
       const { result } = await ask("query", { query: filtered(factsQuery(this.prefix, hasMedian), filter), time, step: DISK_WINDOW });
       this.show(membersOf(result));
-      this.shown = wanted;
       this.kept = { selection, until: replicasOf(result) > MANY ? started + 1000 * RELOAD : 0 };
-    } catch (error) {
-      this.problem.replaceChildren(failure(/** @type {Error & { query: string }} */ (error)));
-    } finally {
-      // Rest for as long as the query took, so that the table does not keep a large process busy.
-      this.restsUntil = performance.now() + (performance.now() - started);
-    }
+    });
   }
 
   /** @param {Member[]} members */

@@ -42,7 +42,14 @@ export function notes(answers) {
     make("summary", {}, `${warnings.length ? "⚠" : "ⓘ"} ${texts[0]}${more}`), ...texts.map((text) => make("p", {}, text)));
 }
 
+/** @type {(id: string) => HTMLElement} */
 export const byId = (id) => document.getElementById(id);
+
+/** Makes a table. Each heading is its text, its class and its tooltip. */
+export function tableOf(headings, body) {
+  const cells = headings.map(([text, kind, title]) => make("th", { scope: "col", class: kind, title }, text));
+  return make("table", {}, make("thead", {}, make("tr", {}, ...cells)), body);
+}
 
 /** Moves the focus to `input` when `key` is pressed outside of any text field. */
 export function onShortcut(key, input) {

@@ -27,7 +27,7 @@ function wording(how, time) {
  * @param {number} now The time that the dashboard shows.
  */
 export async function showEndings(names, now) {
-  const element = /** @type {HTMLElement} */ (byId("endings"));
+  const element = byId("endings");
   element.hidden = !names.includes(ENDED);
   if (element.hidden) return;
   try {

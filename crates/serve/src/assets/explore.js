@@ -1,8 +1,8 @@
 // The query box: an expression, and what it finds: a chart of its range and a table of its latest values.
 
 import { answer as ask } from "./api.js";
-import { byId, failure, make, notes, onShortcut } from "./dom.js";
-import { inUnit, named, telling } from "./format.js";
+import { byId, failure, make, notes, onShortcut, tableOf } from "./dom.js";
+import { inUnit, named, telling, written } from "./format.js";
 import { completes } from "./complete.js";
 import { change, state } from "./state.js";
 
@@ -54,8 +54,7 @@ export function explore(place, remove, onNew) {
     });
     const note = data.result.length > ROWS ? make("p", { class: "quiet" }, `${data.result.length - ROWS} more series`) : null;
     return make("div", { class: "table", tabindex: "0", role: "region", "aria-label": "Values" },
-      make("table", {}, make("thead", {}, make("tr", {}, ...columns.map((name) => make("th", { scope: "col" }, name)),
-        make("th", { scope: "col", class: "number" }, "value"))), make("tbody", {}, ...rows)), note);
+      tableOf([...columns.map((name) => [name]), ["value", "number"]], make("tbody", {}, ...rows)), note);
   };
 
   const run = async () => {
@@ -73,7 +72,7 @@ export function explore(place, remove, onNew) {
       const isChart = data.resultType === "scalar" || (data.resultType === "vector" && !data.result[0]?.histogram);
       const isCells = data.resultType === "vector" && count > 0 && data.result[0].histogram;
       const close = make("button", { type: "button", class: "close", onclick: () => { input.value = ""; change({ query: "" }); } }, "Close");
-      const heading = make("p", { class: "found", role: "status" }, `${count.toLocaleString("en")} series`, close);
+      const heading = make("p", { class: "found", role: "status" }, `${written(count)} series`, close);
       const parts = [heading, notes([found]) ?? ""];
       if (isChart) {
         shown = place({

@@ -14,9 +14,6 @@ const MOST = 24;
 /** A search waits this many milliseconds for the next key. */
 const TYPING = 200;
 
-/** @param {string} id */
-const element = (id) => /** @type {HTMLElement} */ (byId(id));
-
 /**
  * Returns the entries that have all words of `text`. Those that have them in the title come first, and then in the metric's name.
  * @param {Entry[]} entries
@@ -62,7 +59,7 @@ export class PanelSearch {
       if (key === "Escape") this.apply("");
       if (key !== "Enter") return;
       this.apply(this.input.value);
-      if (state.find.trim()) element("matches").focus({ preventScroll: true });
+      if (state.find.trim()) byId("matches").focus({ preventScroll: true });
     });
     onShortcut("f", this.input);
   }
@@ -94,10 +91,10 @@ export class PanelSearch {
   list() {
     const text = state.find.trim();
     document.body.classList.toggle("finding", text !== "");
-    const grid = element("matching-panels");
+    const grid = byId("matching-panels");
     for (const panel of grid.children) this.remove(panel);
     const found = text && this.entries ? matching(this.entries, text) : [];
     grid.replaceChildren(...found.slice(0, MOST).map(({ spec, origin }) => this.place({ ...spec, origin })));
-    say(element("match-count"), text && this.entries ? summary(found.length, text) : "");
+    say(byId("match-count"), text && this.entries ? summary(found.length, text) : "");
   }
 }

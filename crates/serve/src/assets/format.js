@@ -41,7 +41,10 @@ export function inUnit(value, unit) {
 }
 
 /** A number with its noun: "1 group", "1,000 groups". */
-export const counted = (count, noun) => `${count.toLocaleString("en")} ${noun}${count === 1 ? "" : "s"}`;
+export const counted = (count, noun) => `${written(count)} ${noun}${count === 1 ? "" : "s"}`;
+
+/** A count in full, or a dash if there is none. */
+export const written = (count) => count?.toLocaleString("en") ?? "–";
 
 const two = (number) => String(number).padStart(2, "0");
 

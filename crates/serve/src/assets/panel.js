@@ -13,7 +13,7 @@ import { groupLabels, labelName } from "./nodes.js";
 import { POINTS, plan, timesOf, view } from "./plan.js";
 import { filtered } from "./promql.js";
 import { Slowest } from "./slowest.js";
-import { TOTAL, split, totalRate } from "./split.js";
+import { TOTAL, isHeatmap, split, totalRate } from "./split.js";
 import { change, state } from "./state.js";
 import { LANES, drawTimeline, oneRowPerNode } from "./timeline.js";
 import { Tools, panelId } from "./tools.js";
@@ -114,7 +114,7 @@ export class Panel {
     if (isEnlarged || selected || this.element.contains(document.activeElement)) this.element.scrollIntoView({ block: "nearest" });
   }
 
-  get isHeatmap() { return this.spec.kind === "heatmap" && Boolean(this.spec.histogram); }
+  get isHeatmap() { return isHeatmap(this.spec); }
   get isTimeline() { return this.spec.kind === "timeline"; }
 
   /** The expressions of its lines. */

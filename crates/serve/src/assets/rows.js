@@ -4,8 +4,8 @@
 // The counts are series, so a fleet has them too. Only the process that runs a group has its row.
 
 import { ask } from "./api.js";
-import { make, say } from "./dom.js";
-import { counted, inUnit } from "./format.js";
+import { make, say, tableOf } from "./dom.js";
+import { counted, inUnit, written } from "./format.js";
 import { showGroup } from "./groups.js";
 
 /**
@@ -30,6 +30,10 @@ const QUERY = `sum by (condition) (${GROUP_COUNTS}{condition!="unlisted"})`;
 const STATES = ["all", "leading", "serving", "idle", "stopped", "promoted"];
 /** The conditions that come first, and are shown even if no group is in them. */
 const TOTALS = ["all", "troubled"];
+const HEADINGS = [
+  ["Group"], ["Condition"], ["Node"], ["Role"], ["Leader"], ["Followers"],
+  ["Term", "number"], ["Last index", "number"], ["Committed", "number"], ["Applied", "number"],
+];
 const LIMIT = 50;
 /** A search reads every row, so it is repeated only after this many milliseconds. */
 const REST = 3000;
@@ -44,8 +48,6 @@ const SILENT = 1.5;
  */
 export const sharesSeries = ({ names }) => names.includes(GROUP_COUNTS) && names.includes(`${GROUP_COUNTS}_shares`);
 
-/** @param {number | null} count */
-const written = (count) => count?.toLocaleString("en") ?? "–";
 /** @param {string} condition */
 const spoken = (condition) => condition.replaceAll("_", " ");
 
@@ -106,12 +108,8 @@ export class GroupTable {
     this.rows = make("tbody");
     /** @type {HTMLElement} */
     this.note = make("p");
-    const headings = [
-      ...["Group", "Condition", "Node", "Role", "Leader", "Followers"].map((text) => make("th", { scope: "col" }, text)),
-      ...["Term", "Last index", "Committed", "Applied"].map((text) => make("th", { scope: "col", class: "number" }, text)),
-    ];
     /** @type {HTMLElement} */
-    this.table = make("div", { class: "table" }, make("table", {}, make("thead", {}, make("tr", {}, ...headings)), this.rows));
+    this.table = make("div", { class: "table" }, tableOf(HEADINGS, this.rows));
     const header = make("header", {}, make("h4", {}, "Groups now"), this.counts, make("div", { class: "search" }, this.input));
     element.append(header, this.table, this.note);
   }

@@ -7,16 +7,13 @@ import { change, state } from "./state.js";
 /** A section is current once its top is within this many pixels of the bar. */
 const MARGIN = 40;
 
-/** @param {string} id */
-const element = (id) => /** @type {HTMLElement} */ (byId(id));
-
 /** @type {{ section: HTMLElement, button: HTMLElement }[]} */
 let entries = [];
 /** The section that was chosen last. It stays current while it is in view, because the last sections cannot reach the top. @type {HTMLElement | null} */
 let chosen = null;
 
 /** The height of what stays at the top of the window. On a narrow screen, the header scrolls away, and `#top` has no box. */
-const pinnedHeight = () => element("top").offsetHeight || element("pinned").offsetHeight;
+const pinnedHeight = () => byId("top").offsetHeight || byId("pinned").offsetHeight;
 
 function markCurrent() {
   const edge = pinnedHeight();
@@ -27,7 +24,7 @@ function markCurrent() {
   for (const { section, button } of entries) {
     const isCurrent = section === current;
     // The bar scrolls if its buttons do not fit.
-    if (isCurrent && !button.ariaCurrent) element("sections").scrollTo(button.offsetLeft - MARGIN, button.offsetTop);
+    if (isCurrent && !button.ariaCurrent) byId("sections").scrollTo(button.offsetLeft - MARGIN, button.offsetTop);
     button.ariaCurrent = isCurrent ? "true" : null;
   }
 }
@@ -51,7 +48,7 @@ export function showSections(sections) {
     section.tabIndex = -1;
     return { section, button: make("button", { type: "button", onclick: () => jumpTo(section) }, section.ariaLabel) };
   });
-  element("sections").replaceChildren(...entries.map(({ button }) => button));
+  byId("sections").replaceChildren(...entries.map(({ button }) => button));
   markCurrent();
 }
 
@@ -61,6 +58,6 @@ export function startSections() {
     document.documentElement.style.scrollPaddingTop = `${pinnedHeight()}px`;
     markCurrent();
   });
-  for (const observed of [element("top"), element("pinned"), document.body]) observer.observe(observed);
+  for (const observed of [byId("top"), byId("pinned"), document.body]) observer.observe(observed);
   addEventListener("scroll", markCurrent, { passive: true });
 }

@@ -2,7 +2,7 @@
 // Lists the slowest operations in the span selected on a latency heat map, each with a stacked bar of its stages.
 
 import { ask } from "./api.js";
-import { failure, make } from "./dom.js";
+import { failure, make, tableOf } from "./dom.js";
 import { counted, inUnit, moment, named, telling } from "./format.js";
 import { REPORTERS, groupLabels, nodesOf } from "./nodes.js";
 import { matchers } from "./promql.js";
@@ -88,9 +88,7 @@ function table(operations) {
     make("ul", { class: "legend", "aria-label": "Stages" }, ...stages.map((stage) => {
       return make("li", {}, make("span", {}, swatch(stage), make("span", { class: "name" }, stageName(stage))));
     })),
-    make("table", {},
-      make("thead", {}, make("tr", {}, ...headings.map(([text, kind]) => make("th", { scope: "col", class: kind }, text)))),
-      make("tbody", {}, ...rows)),
+    tableOf(headings, make("tbody", {}, ...rows)),
   ];
 }
 

@@ -41,7 +41,7 @@ const REPLICATED = /_(committed|state_transitions|quorum_certificates|(leader|vi
 export const isConsensus = (title) => /^(Raft|HotStuff)/.test(title);
 
 /** @param {Spec} spec */
-const isHeatmap = ({ kind, histogram }) => kind === "heatmap" && Boolean(histogram);
+export const isHeatmap = ({ kind, histogram }) => kind === "heatmap" && Boolean(histogram);
 
 /**
  * The index of the first target after those that exist only for alerts.

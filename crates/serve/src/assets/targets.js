@@ -3,6 +3,7 @@
 
 import { ask } from "./api.js";
 import { make, say } from "./dom.js";
+import { written } from "./format.js";
 import { state } from "./state.js";
 
 /** A target has no `fleet_target_up` until its first scrape has ended. */
@@ -14,9 +15,6 @@ const QUERY = Object.entries(COUNTS).map(([name, text]) => `label_replace(${text
  * @param {{ bundles: { name: string }[], names: string[] }} inventory
  */
 export const hasTargets = ({ bundles, names }) => bundles.some(({ name }) => name === "FleetMetrics") && names.includes("fleet_targets");
-
-/** @param {number} count */
-const written = (count) => count.toLocaleString("en");
 
 export class TargetCount {
   constructor() {

@@ -2,7 +2,7 @@
 
 import { timeAxis } from "./chart.js";
 import { colour } from "./dom.js";
-import { clock, named, telling } from "./format.js";
+import { named, telling } from "./format.js";
 import { labelRoles, reporterId, withOwnNode } from "./nodes.js";
 
 const LANE = 22;
@@ -254,12 +254,3 @@ export function drawTimeline(chart, frame, groups, span) {
   chart.draw(`timeline ${drawn.map((lane) => lane.name).join()}`, build, [frame.times, zeros], span);
   return { events, states, rows: lanes.states };
 }
-
-/** What a timeline shows at a time, in words. */
-export const atTime = (time, rows, states, index) => {
-  const words = rows.map((row) => {
-    const value = index === null ? row.values.findLast((one) => one !== null) : row.values[index];
-    return value === null || value === undefined ? null : `${row.name}: ${states.get(value) ?? value}`;
-  });
-  return `${clock(time)} ${words.filter(Boolean).join(", ")}`;
-};

@@ -2,8 +2,9 @@
 // The overview of a BFT chain: a table of its validators, worst first. `tacho top` has the same.
 
 import { ask } from "./api.js";
-import { failure, make } from "./dom.js";
-import { counted, inUnit } from "./format.js";
+import { QueriedTable } from "./cluster.js";
+import { make } from "./dom.js";
+import { counted, inUnit, written } from "./format.js";
 import { labelRoles } from "./nodes.js";
 import { filtered } from "./promql.js";
 import { state } from "./state.js";
@@ -36,8 +37,8 @@ const factQueries = () => ({
 const factsQuery = () => Object.entries(factQueries())
   .map(([name, text]) => `label_replace(max by (${identity()}) (${text}), "fact", "${name}", "", "")`).join(" or ");
 const HEADINGS = [
-  ["Validator"], ["State"], ["Power", "Its share of the voting power"], ["Missed proposals", "In 5 minutes"],
-  ["Missed votes", "In 5 minutes, of those that a visible node would have received"],
+  ["Validator"], ["State"], ["Power", "number", "Its share of the voting power"], ["Missed proposals", "number", "In 5 minutes"],
+  ["Missed votes", "number", "In 5 minutes, of those that a visible node would have received"],
 ];
 
 /** @param {{ metric: Record<string, string>, value: [number, string] }[]} result */
@@ -58,24 +59,11 @@ function worstFirst(result) {
   });
 }
 
-export class ValidatorTable {
+export class ValidatorTable extends QueriedTable {
   /** @param {[number, string][]} states The values of `VALIDATOR_STATE`, with their names. */
   constructor(states) {
+    super("Validators", HEADINGS, 0);
     this.states = new Map(states);
-    /** The time and the filter of the rows. */
-    this.shown = "";
-    /** The next query starts no earlier than this time of `performance.now()`. */
-    this.restsUntil = 0;
-    /** @type {HTMLElement} */
-    this.title = make("h4", {}, "Validators");
-    /** @type {HTMLElement} */
-    this.rows = make("tbody");
-    /** @type {HTMLElement} */
-    this.problem = make("div");
-    const headings = HEADINGS.map(([text, title]) => make("th", { scope: "col", class: title && "number", title }, text));
-    /** @type {HTMLElement} */
-    this.element = make("article", { id: "validators", "aria-label": "Validators" }, this.title,
-      make("div", { class: "table", tabindex: 0 }, make("table", {}, make("thead", {}, make("tr", {}, ...headings)), this.rows)), this.problem);
   }
 
   /**
@@ -84,20 +72,10 @@ export class ValidatorTable {
    */
   async update(now) {
     const time = state.to ?? now;
-    const wanted = JSON.stringify([time, state.filter]);
-    const started = performance.now();
-    if (wanted === this.shown || started < this.restsUntil) return;
-    this.restsUntil = Infinity;
-    try {
+    await this.refresh(JSON.stringify([time, state.filter]), async () => {
       const { result } = await ask("query", { query: filtered(factsQuery(), state.filter), time });
       this.show(worstFirst(result));
-      this.shown = wanted;
-    } catch (error) {
-      this.problem.replaceChildren(failure(/** @type {Error & { query: string }} */ (error)));
-    } finally {
-      // Rest for as long as the query took, so that the table does not keep a large process busy.
-      this.restsUntil = performance.now() + (performance.now() - started);
-    }
+    });
   }
 
   /** @param {Validator[]} validators */
@@ -108,7 +86,7 @@ export class ValidatorTable {
       make("th", { scope: "row" }, make("bdi", { title: name }, name), hasSeveralChains ? make("bdi", { class: "quiet" }, ` ${chain}`) : null),
       make("td", {}, make("span", { class: `badge ${facts.state ? "warning" : "good"}` }, this.states.get(facts.state) ?? "unknown")),
       make("td", { class: "number" }, inUnit(facts.power, "ratio")),
-      ...[facts.proposals, facts.votes].map((count) => make("td", { class: "number" }, count?.toLocaleString("en") ?? "–")))));
+      ...[facts.proposals, facts.votes].map((count) => make("td", { class: "number" }, written(count))))));
     this.problem.replaceChildren(validators.length ? "" : make("p", { class: "empty" }, "No validator has data at this time"));
   }
 }
