@@ -2,7 +2,7 @@
 //! rules.
 
 use super::counts::{INTERRUPTED, PARTIAL};
-use super::queries::LIMITS;
+use super::queries::{LIMITS, UNLESS_LEARNER};
 use crate::quantile_query;
 use crate::served::node_labels;
 use crate::thresholds::{FAILED_SHARE, LEADER_CHANGES, PAUSED_SHARE};
@@ -41,7 +41,8 @@ fn rarely_served() -> String {
     let nodes = format!("without ({})", node_labels());
     format!(
         "sum {nodes} (rate(raft_serving_seconds_total[1m])) < 0.5 \
-         and 2 * count {nodes} (raft_member offset 1m == 1 and last_over_time(raft_member[20s] offset 40s)) \
+         and 2 * count {nodes} (raft_member offset 1m == 1 and last_over_time(raft_member[20s] offset 40s) \
+         {UNLESS_LEARNER}) \
          > max {nodes} (max_over_time(raft_cluster_size[1m]) > 0) unless last_over_time({PARTIAL}[1m]) \
          or {INTERRUPTED}"
     )

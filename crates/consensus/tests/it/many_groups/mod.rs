@@ -9,6 +9,7 @@ mod counts;
 mod fault;
 mod gaps;
 mod group;
+mod learners;
 mod loss;
 mod routine;
 mod run;
