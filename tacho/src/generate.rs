@@ -15,6 +15,7 @@ use tachometer::generate::{self, Scrape};
 use tachometer_alerting::built_in::{
     Scraper, evaluate_every, expect_latency, fix_roles, make_portable, roster_rules,
 };
+use tachometer_alerting::check_label_role;
 use tachometer_alerting::generate::{alertmanager_config, draw_expected_latency};
 
 use crate::{access, alerts, output, unheard};
@@ -100,10 +101,22 @@ pub struct AlertmanagerFile {
     #[arg(long, value_name = "URL")]
     pub webhook: String,
 
-    /// Whether a label separates clusters or the nodes of one, such as `site=cluster` or `region=node`.
-    /// Can be repeated.
-    #[arg(long = "label-role", value_name = "LABEL=ROLE", value_parser = crate::alerts::label_role)]
+    /// Whether a label separates clusters, the nodes of one or its Raft groups, such as `site=cluster`,
+    /// `region=node` or `topic=group`. Can be repeated.
+    #[arg(long = "label-role", value_name = "LABEL=ROLE", value_parser = role_for_alertmanager)]
     pub label_roles: Vec<(String, String)>,
+}
+
+/// Parses `--label-role` for Alertmanager, which alone cannot tell groups apart by a label without a role.
+fn role_for_alertmanager(text: &str) -> Result<(String, String), String> {
+    match text.split_once('=') {
+        // A label that can separate clusters can also separate their groups.
+        Some((name, role @ "group")) => {
+            check_label_role(name, "cluster").map(|()| (name.to_owned(), role.to_owned()))
+        }
+        Some((_, "node" | "cluster")) => alerts::label_role(text),
+        _ => Err("expected LABEL=node, LABEL=cluster or LABEL=group".to_owned()),
+    }
 }
 
 /// Writes the files and returns their paths, one per line.

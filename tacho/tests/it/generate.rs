@@ -156,6 +156,33 @@ fn staleness_thresholds_follow_the_interval() {
 }
 
 #[test]
+fn alertmanager_inhibits_only_within_the_labels_of_a_group() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let command = "alertmanager --webhook http://pager/ --label-role";
+    let roles = "topic=group --label-role shard=cluster --label-role partition=group";
+    let (succeeded, log) = generate(&format!("{command} {roles}"), folder.path());
+    assert!(succeeded, "{log}");
+    let config = fs::read_to_string(folder.path().join("alertmanager.yml")).expect("a file");
+    let lists = |key| config.lines().filter_map(move |line| line.trim().strip_prefix(key));
+    let count =
+        |list: &str, label| list.split(['[', ',', ' ', ']']).filter(|it| *it == label).count();
+    for label in ["cluster", "topic", "group", "shard", "partition"] {
+        assert_eq!(Vec::from_iter(lists("equal:").map(|it| count(it, label))), [1, 1], "{config}");
+    }
+    // The groups of a cluster still share one page.
+    assert!(lists("group_by:").all(|list| count(list, "topic") == 0), "{config}");
+
+    for (role, reason) in [
+        ("instance=group", "fixed meaning"),
+        ("a-b=group", "not a label name"),
+        ("topic=groups", "LABEL=group"),
+    ] {
+        let (succeeded, log) = generate(&format!("{command} {role}"), folder.path());
+        assert!(!succeeded && log.contains(reason), "{role}: {log}");
+    }
+}
+
+#[test]
 fn alertmanager_groups_by_the_labels_of_a_cluster_and_names_only_alerts_that_exist() {
     let folder = tempfile::tempdir().expect("a folder");
     let out = folder.path();

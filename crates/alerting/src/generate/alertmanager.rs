@@ -13,8 +13,18 @@ use tachometer_diagnosis::Roles;
 
 /// Returns `alertmanager.yml` for the [checked](crate::check_label_role) `roles` of labels. Its receivers
 /// post to the URL `webhook`.
+///
+/// A role may also be `group`. Rules take each label without a role to separate groups, but Alertmanager
+/// compares only the labels that it is told.
 pub fn alertmanager_config(roles: &[(String, String)], webhook: &str) -> String {
-    let roles = Roles::usual().with(roles.iter().map(|(name, role)| (&**name, &**role)));
+    let (of_groups, others): (Vec<_>, Vec<_>) = roles.iter().partition(|(_, role)| role == "group");
+    let roles = Roles::usual().with(others.iter().map(|(name, role)| (&**name, &**role)));
+    let mut group = roles.clusters();
+    for name in of_groups.iter().map(|(name, _)| &**name).chain(GROUP_LABELS) {
+        if !group.iter().any(|known| known == name) {
+            group.push(name.to_owned());
+        }
+    }
     format!(
         r#"route:
   receiver: warnings
@@ -38,11 +48,11 @@ inhibit_rules:
 # An outage stands for the pages that follow from it, but a node speaks only for itself.
 - source_matchers: ['alertname =~ "{outages}"']
   target_matchers: ['alertname =~ "{consequences}"']
-  equal: [{cluster}, {group}, {node}]
+  equal: [{group}, {node}]
 # A page stands for the warnings that point to no cause.
 - source_matchers: ['alertname =~ "(Raft|HotStuff).*"', 'severity = "critical"', 'component = "consensus"']
   target_matchers: ['alertname =~ "{symptoms}"', 'severity = "warning"']
-  equal: [{cluster}, {group}]
+  equal: [{group}]
 receivers:
 - name: pages
   webhook_configs: [{{url: {url}}}]
@@ -50,7 +60,7 @@ receivers:
   webhook_configs: [{{url: {url}}}]
 "#,
         cluster = roles.clusters().join(", "),
-        group = GROUP_LABELS.join(", "),
+        group = group.join(", "),
         node = roles.nodes(),
         damage = names(Role::Damage).join("|"),
         outages = names(Role::Outage).join("|"),
