@@ -5,6 +5,7 @@ use std::time::Duration;
 use std::{fmt, io};
 
 use anyhow::{Context as _, anyhow, bail};
+use tachometer::config::TargetUrl;
 use tachometer_source::{PageFormat, PageSource, PollLimits, SourceError, steps};
 use tachometer_support::input::{read_at_most, read_file};
 
@@ -75,13 +76,7 @@ impl fmt::Display for Input<'_> {
         match self {
             Input::Stdin => f.write_str("standard input"),
             Input::File(path) => path.display().fmt(f),
-            Input::Url(url) => {
-                let url = url.split('?').next().unwrap_or_default();
-                match (url.split_once("://"), url.rsplit_once('@')) {
-                    (Some((scheme, _)), Some((_, rest))) => write!(f, "{scheme}://{rest}"),
-                    _ => f.write_str(url),
-                }
-            }
+            Input::Url(url) => TargetUrl::new(url).fmt(f),
         }
     }
 }

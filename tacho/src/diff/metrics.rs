@@ -81,7 +81,7 @@ fn compare_metric(
     if old.name != new.name {
         findings.push((Verdict::Changed, ["probably renamed to ", &new.name].concat()));
     }
-    findings.extend(compare_types(&old.name, (old.kind, old_format), (new.kind, new_format)));
+    findings.extend(compare_types((old, old_format), (new, new_format)));
     match (old.series.len(), new.series.len()) {
         _ if old.series == new.series && old.spellings == new.spellings => {}
         (0, count) => findings.push((Verdict::New, counted(count, "series", "series"))),
@@ -109,13 +109,13 @@ fn compare_metric(
 }
 
 fn compare_types(
-    name: &str,
-    (before, old_format): (SampleKind, PageFormat),
-    (after, new_format): (SampleKind, PageFormat),
+    (old, old_format): (&Metric<'_>, PageFormat),
+    (new, new_format): (&Metric<'_>, PageFormat),
 ) -> Option<(Verdict, String)> {
+    let (before, after) = (old.kind, new.kind);
     if before == after
-        || written_as(before, name, new_format) == after
-        || written_as(after, name, old_format) == before
+        || written_as(before, &new.name, new_format) == after
+        || written_as(after, &old.name, old_format) == before
     {
         return None;
     }

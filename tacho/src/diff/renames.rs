@@ -3,7 +3,7 @@
 //! Each guess pairs names by a key that only those two have. That takes linear time, and makes no
 //! guess where there are several candidates.
 
-use std::hash::BuildHasher as _;
+use std::hash::{BuildHasher as _, Hasher as _};
 
 use foldhash::quality::FixedState;
 
@@ -34,10 +34,6 @@ const UNITS: &[&str] = &[
 /// The maximum number of words of a prefix that was added, removed or replaced.
 const MAX_PREFIX_WORDS: usize = 3;
 
-/// The parameters of the 64-bit hash function FNV-1a.
-const FNV_OFFSET: u64 = 0xCBF2_9CE4_8422_2325;
-const FNV_PRIME: u64 = 0x0100_0000_01B3;
-
 /// Returns a hash of `text` without case and separators, so that `BadScore` is like `bad_score`.
 /// Returns `None` if nothing else is left.
 pub(super) fn letters(text: &str) -> Option<u64> {
@@ -45,8 +41,12 @@ pub(super) fn letters(text: &str) -> Option<u64> {
 }
 
 fn hash_without(text: &str, is_separator: impl Fn(char) -> bool) -> Option<u64> {
-    let mut hash = FNV_OFFSET;
-    let mut add = |c: char| hash = (hash ^ u64::from(c)).wrapping_mul(FNV_PRIME);
+    let mut hasher = FixedState::default().build_hasher();
+    let mut is_empty = true;
+    let mut add = |c: char| {
+        hasher.write_u32(c.into());
+        is_empty = false;
+    };
     if text.is_ascii() {
         for byte in text.bytes() {
             if !is_separator(char::from(byte)) {
@@ -56,7 +56,7 @@ fn hash_without(text: &str, is_separator: impl Fn(char) -> bool) -> Option<u64> 
     } else {
         text.chars().filter(|&c| !is_separator(c)).flat_map(char::to_lowercase).for_each(add);
     }
-    (hash != FNV_OFFSET).then_some(hash)
+    (!is_empty).then(|| hasher.finish())
 }
 
 /// Removes the likely renames from `metrics`, and returns them. The surest guesses are made first.

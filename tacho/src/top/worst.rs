@@ -12,6 +12,7 @@ use tachometer_alerting::generate::add_matchers;
 use super::bundles::PanelSpec;
 use super::names::REPORTERS;
 use super::view::Line;
+use crate::mapping::escape;
 
 /// The number of series that the ranking selects.
 const WORST_SERIES: usize = 12;
@@ -135,18 +136,6 @@ pub(super) fn restrict(
     };
     let matchers: Vec<String> = values.iter().map(matcher).collect();
     (!matchers.is_empty()).then(|| add_matchers(expression, &matchers.join(",")))
-}
-
-/// Escapes the metacharacters of regular expressions.
-fn escape(text: &str) -> String {
-    let mut pattern = String::new();
-    for character in text.chars() {
-        if r"\.+*?()|[]{}^$".contains(character) {
-            pattern.push('\\');
-        }
-        pattern.push(character);
-    }
-    pattern
 }
 
 #[cfg(test)]

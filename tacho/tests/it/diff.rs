@@ -217,6 +217,17 @@ fn open_metrics_is_compared_by_the_names_of_its_samples() {
 }
 
 #[test]
+fn the_format_explains_a_lost_type_only_for_the_name_that_it_has_there() {
+    let [plain, suffixed] = ["a", "a_total"].map(|name| format!("# TYPE {name} counter;{name} 1"));
+    assert_lines(&suffixed, "a 1;# EOF", &["changed a_total: probably renamed to a"]);
+    assert_lines(
+        &plain,
+        "a_total 1;# EOF",
+        &["changed a: probably renamed to a_total", "changed a: the type counter is now unknown"],
+    );
+}
+
+#[test]
 fn a_family_without_samples_is_compared_as_far_as_it_can_be() {
     let (empty, used) = ("# TYPE a counter;# EOF", r#"# TYPE a_total counter;a_total{x="1"} 1"#);
     assert_lines(empty, "# TYPE a_total counter", &[]);
@@ -457,7 +468,13 @@ fn the_command_scrapes_urls_and_names_what_it_cannot_read() {
         (format!("old:1 {guarded} --token-file token"), 0, kept),
         (format!("old:1 {guarded}"), 2, "status 401; give a token with --token-file"),
         (format!("old:1 {guarded} --user me"), 2, "give both --user and --password-file"),
-        (format!("old:1 {open}/none?key=secret"), 2, "/none: the server responded with status 404"),
+        (
+            format!("old:1 {open}/none?key=secret"),
+            2,
+            "/none?********: the server responded with status 404",
+        ),
+        (format!("old:1 {open}/a@b"), 2, &format!("cannot read http://{open}/a@b: ")),
+        (format!("old:1 http://me:secret?@{open}"), 2, "cannot read http://********: "),
         (
             format!("old:1 http://me:secret@{open}"),
             2,
