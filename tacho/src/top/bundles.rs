@@ -13,6 +13,9 @@ const MAX_HEADLINES: usize = 12;
 const ONLY_OF_PROMOTED: [&str; 3] =
     ["raft_node_state", "raft_current_term", "raft_follower_lag_seconds"];
 
+/// The metric and the title of the panel that comes second in the overview of a chain.
+const FAILED_REQUESTS: (&str, &str) = ("raft_requests_total", "Failed requests per second");
+
 /// The parts of a bundle's declaration that are shown. A bundle is a set of related metrics with
 /// their panels.
 #[derive(Clone, Debug, Deserialize)]
@@ -109,8 +112,12 @@ pub(super) fn mark_idle(bundles: &mut [Bundle], names: &BTreeSet<String>) {
 pub(super) fn overview<'a>(bundles: impl Iterator<Item = &'a Bundle>) -> Vec<&'a PanelSpec> {
     let mut bundles: Vec<_> = bundles.filter(|bundle| !bundle.is_idle).collect();
     bundles.sort_by_key(|bundle| bundle.is_about_process());
-    // A validator records its loop and its disk in the Raft bundles, whose headlines stay empty.
+    // A validator records its loop, its disk and its requests in the Raft bundles, whose headlines
+    // stay empty.
+    let mut failures = None;
     if bundles.iter().any(|bundle| bundle.id == "hotstuff_2_participation") {
+        let mut panels = bundles.iter().flat_map(|&bundle| bundle.panels());
+        failures = panels.find(|panel| (&*panel.metric, &*panel.title) == FAILED_REQUESTS);
         bundles.retain(|bundle| !bundle.id.starts_with("raft"));
     }
     let panels = || bundles.iter().flat_map(|&bundle| bundle.panels());
@@ -129,6 +136,9 @@ pub(super) fn overview<'a>(bundles: impl Iterator<Item = &'a Bundle>) -> Vec<&'a
         headlines.sort_by_cached_key(|panel| !has_stages(panel));
     } else {
         headlines.sort_by_key(|panel| !panel.metric.ends_with("commit_latency_seconds"));
+    }
+    if let Some(failures) = failures {
+        headlines.insert(headlines.len().min(1), failures);
     }
     headlines
 }
@@ -196,8 +206,8 @@ fn without_extreme(name: &str) -> Option<&str> {
     name.strip_suffix("_min").or(name.strip_suffix("_max"))
 }
 
-/// Returns a panel that plots a counter's rate, a histogram's quantiles or a gauge's value. An info
-/// metric gets no panel.
+/// Returns a panel that plots a counter's rate, a histogram's quantiles, a timestamp's age or a
+/// gauge's value. An info metric gets no panel.
 fn default_panel(name: &str, kind: &str) -> Option<PanelSpec> {
     let target = |expression, legend: &str| Target { expression, legend: legend.to_owned() };
     let quantile = |(quantile, legend)| {
@@ -205,6 +215,9 @@ fn default_panel(name: &str, kind: &str) -> Option<PanelSpec> {
     };
     let stem = name.strip_suffix("_total").or(without_extreme(name)).unwrap_or(name);
     let unit = ["seconds", "bytes", "ratio"].into_iter().find(|unit| stem.ends_with(unit));
+    let is_timestamp =
+        ["_timestamp_seconds", ":timestamp_seconds"].iter().any(|it| name.ends_with(it));
+    let mut title = name.to_owned();
     let (targets, unit) = match (kind, unit.unwrap_or("number")) {
         ("info", _) => return None,
         ("histogram", unit) => ([("0.5", "p50"), ("0.99", "p99")].map(quantile).into(), unit),
@@ -217,11 +230,16 @@ fn default_panel(name: &str, kind: &str) -> Option<PanelSpec> {
             };
             (vec![target(format!("rate({name}[$window])"), "")], unit)
         }
+        (_, unit) if is_timestamp => {
+            title = format!("Age of {name}");
+            // A time of 0 stands for "never".
+            (vec![target(format!("time() - ({name} > 0)"), "")], unit)
+        }
         (_, unit) => (vec![target(name.to_owned(), "")], unit),
     };
     Some(PanelSpec {
         metric: name.to_owned(),
-        title: name.to_owned(),
+        title,
         kind: "lines".to_owned(),
         unit: unit.to_owned(),
         histogram: (kind == "histogram").then(|| name.to_owned()),

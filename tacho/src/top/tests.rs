@@ -7,7 +7,7 @@ use ratatui::crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 use serde_json::json;
 use tachometer::query::{Labels, SampleRange};
 
-use super::bundles::{Bundle, overview};
+use super::bundles::{Bundle, default_bundle, overview};
 use super::format::format_value;
 use super::names::Names;
 use super::render_plain;
@@ -295,6 +295,36 @@ fn the_overview_begins_with_a_latency_and_ends_with_the_process() {
         order(&["role", commit, "put_seconds", "put_stage_seconds"]),
         format!("put_seconds role {commit} cpu")
     );
+}
+
+#[test]
+fn the_overview_of_a_chain_shows_failed_requests_and_nothing_else_of_raft() {
+    let bundles = tachometer::catalogue::declarations();
+    let bundles = bundles.iter().map(|bundle| {
+        let mut panels = Vec::new();
+        for series in bundle.series() {
+            for (index, panel) in series.panels().into_iter().enumerate() {
+                let (metric, headline) = (series.full_name(), index == 0 && series.is_headline());
+                panels
+                    .push(json!({ "metric": metric, "title": panel.title, "headline": headline }));
+            }
+        }
+        json!({ "id": bundle.id(), "title": "", "sections": [{ "title": "", "panels": panels }] })
+    });
+    let bundles: Vec<Bundle> = serde_json::from_value(bundles.collect()).unwrap();
+    let panels = overview(bundles.iter());
+    let of_raft = panels.iter().filter(|panel| panel.metric.starts_with("raft_"));
+    assert_eq!(Vec::from_iter(of_raft.map(|panel| &panel.title)), ["Failed requests per second"]);
+    assert_eq!(panels[1].metric, "raft_requests_total");
+}
+
+#[test]
+fn a_timestamp_outside_any_bundle_is_plotted_as_its_age() {
+    let metadata = json!({ "backup_timestamp_seconds": [{ "type": "gauge" }] });
+    let bundle = default_bundle(&[], || serde_json::from_value(metadata).ok()).unwrap();
+    let panel = bundle.panels().next().unwrap();
+    assert_eq!(panel.targets[0].expression, "time() - (backup_timestamp_seconds > 0)");
+    assert_eq!((&*panel.title, &*panel.unit), ("Age of backup_timestamp_seconds", "seconds"));
 }
 
 #[test]

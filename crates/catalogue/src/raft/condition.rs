@@ -179,6 +179,8 @@ bundle! {
         /// (`ok`, `error`, `redirected`, `ignored` or `cancelled`). The application reports them with `Probe::requests`.
         pub requests: Family<Counter, 2> = "requests_total", keys(["operation", "result"])
             => asks("Are the clients served?"), titled("Requests per second"),
+               plots_apart("Failed requests per second", "Do requests fail, or do their clients give up?", PanelUnit::PerSecond,
+                   "sum without (operation) (rate(raft_requests_total{result=~\"error|cancelled\"}[$window]))", ""),
                step(super::clients::LATE_REQUESTS, super::clients::late_requests()), judges(super::clients::service());
         /// Time that the application took to serve a request, or to redirect one after 50 ms or more. Also the
         /// time until a client cancelled one, from 1 ms.

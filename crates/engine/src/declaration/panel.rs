@@ -185,9 +185,22 @@ impl Apart {
 /// The quantiles drawn over a heat map, each with its legend.
 const QUANTILES: [(&str, &str); 3] = [("0.5", "p50"), ("0.99", "p99"), ("0.999", "p99.9")];
 
-/// Returns the default panel for a series' type: rates for counters, values for gauges, and a heat
-/// map with quantiles for histograms.
+/// Returns whether a series holds a Unix time.
+pub(super) fn is_timestamp(name: &str, metric_kind: Kind) -> bool {
+    let stem = name.strip_suffix("timestamp_seconds");
+    metric_kind == Kind::Gauge && stem.is_some_and(|stem| stem.ends_with(['_', ':']))
+}
+
+/// Returns the default panel for a series' type: rates for counters, values for gauges, ages for
+/// timestamps, and a heat map with quantiles for histograms.
 pub(super) fn default_panel(name: &str, metric_kind: Kind, recorded_unit: Unit) -> Panel {
+    if is_timestamp(name, metric_kind) {
+        // A time of 0 stands for "never".
+        return Panel::new("", PanelKind::Lines)
+            .plots(format!("time() - ({name} > 0)"), "")
+            .shown_in(PanelUnit::Seconds);
+    }
+
     let (kind, targets) = match metric_kind {
         Kind::Counter | Kind::FloatCounter => {
             (PanelKind::Lines, vec![Target::new(format!("rate({name}[{WINDOW}])"), "")])

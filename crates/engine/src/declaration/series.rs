@@ -1,7 +1,9 @@
 //! A declared series: its registration settings, question, panels and alerts.
 
 use super::alert::Alert;
-use super::panel::{Apart, Panel, PanelKind, PanelUnit, Target, Threshold, default_panel};
+use super::panel::{
+    Apart, Panel, PanelKind, PanelUnit, Target, Threshold, default_panel, is_timestamp,
+};
 use super::prefix::Rename;
 use crate::options::Options;
 use std::time::Duration;
@@ -450,7 +452,8 @@ impl Series {
     ///
     /// The first is the main panel. It plots the expression and threshold of each alert that has a
     /// threshold. It then plots the expressions from [`plots`](Series::plots), or the defaults for
-    /// the metric type if there are none.
+    /// the metric type if there are none. The default for a gauge whose name ends in
+    /// `_timestamp_seconds` is its age.
     ///
     /// The remaining panels are line panels for expressions with other units, and for their
     /// thresholds. On every panel, the alerts' expressions come first, in the same order as their
@@ -481,11 +484,21 @@ impl Series {
             panel.thresholds.push(Threshold { bound, severity: alert.severity, alert: alert.name });
         }
 
+        let main = &mut panels[0];
+        let mut targets = self.0.targets.clone();
+        if targets.is_empty() {
+            if !is_timestamp(self.full_name(), self.kind()) {
+                targets = defaults.targets;
+            } else if !main.targets.contains(&Target::new(self.full_name(), "")) {
+                // The age does not fit on the axis of an alert that compares the time itself.
+                targets = defaults.targets;
+                let question = format!("{} The chart shows the timestamp's age.", main.question);
+                main.question = question.trim_start().to_owned();
+            }
+        }
         // `add_target` skips the expressions that an alert has already added.
-        let targets =
-            if self.0.targets.is_empty() { defaults.targets } else { self.0.targets.clone() };
         for target in targets {
-            panels[0].add_target(target);
+            main.add_target(target);
         }
         for (apart, target) in &self.0.separate_targets {
             apart.find_or_add(&mut panels).add_target(target.clone());

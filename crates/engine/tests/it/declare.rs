@@ -110,6 +110,29 @@ fn an_expression_with_another_unit_gets_a_separate_panel() {
 }
 
 #[test]
+fn a_timestamp_is_plotted_as_its_age_unless_an_alert_compares_the_time_itself() {
+    bundle! {
+        /// Metrics of backups.
+        struct BackupMetrics("backup_", "Backups") {
+            "Times":
+            /// When the last one ended.
+            ended: Gauge = "end_timestamp_seconds" => asks("Is the backup recent?");
+            /// When the last one was checked.
+            checked: Gauge = "check_timestamp_seconds"
+                => alert(Alert::when_beyond("NeverChecked", "backup_check_timestamp_seconds", Bound::Below(1.0)));
+        }
+    }
+    let bundle = BackupMetrics::declaration_as("copy_");
+    let [ended, checked] = [0, 1].map(|index| bundle.series()[index].panel());
+    let text = |panel: &Panel| Vec::from_iter(panel.targets.iter().map(|it| it.expression("1m")));
+    assert_eq!(text(&ended), ["time() - (copy_end_timestamp_seconds > 0)"]);
+    assert_eq!(ended.unit, PanelUnit::Seconds);
+    assert_eq!(ended.question, "Is the backup recent? The chart shows the timestamp's age.");
+    assert_eq!(text(&checked), ["copy_check_timestamp_seconds"]);
+    assert_eq!(checked.question, "");
+}
+
+#[test]
 fn a_new_prefix_applies_to_every_name_and_expression() {
     let orders = StoreMetrics::declaration_as("orders_");
     let [.., wait, p99, throughput] = orders.series() else { panic!() };

@@ -23,6 +23,8 @@ const MONITORING = /^tachometer[_:]/;
 
 /** The throughput and the latency of a chain, which are shown beside its validators. */
 const CHAIN = ["hotstuff_transactions_committed_total", "hotstuff_block_commit_duration_seconds"];
+/** A chain's failed requests are shown there too, although a Raft bundle declares their panel. */
+const isOfFailures = ({ metric, title }) => metric === "raft_requests_total" && title.startsWith("Failed");
 
 const UNITS = [[/_seconds(_total)?$/, "seconds"], [/_bytes(_total)?$/, "bytes"], [/_ratio$/, "ratio"]];
 
@@ -41,16 +43,13 @@ function made(metric, { type, help, unit }) {
   if (type === "histogram") {
     return { ...base, kind: "heatmap", histogram: metric, targets: [] };
   }
-  const expression = type === "counter" ? `rate(${metric}[$window])` : metric;
+  let expression = type === "counter" ? `rate(${metric}[$window])` : metric;
+  // As in a bundle's default panel, a Unix time is charted as its age, and 0 stands for "never".
+  if (type !== "counter" && /[_:]timestamp_seconds$/.test(metric)) {
+    expression = `time() - (${metric} > 0)`;
+    base.question = `${help} The chart shows the timestamp's age.`.trim();
+  }
   return { ...base, kind: "lines", targets: [{ expression, legend: "" }] };
-}
-
-/** Charts a Unix time as its age, because it would otherwise read as some 20,000 days. A time of 0 stands for "never". */
-function withAge(panel) {
-  const isTimestamp = ({ expression }) => /^[\w:]+[_:]timestamp_seconds$/.test(expression);
-  if (!panel.targets.some(isTimestamp) || panel.targets.slice(0, panel.thresholds.length).some(isTimestamp)) return panel;
-  const targets = panel.targets.map((target) => isTimestamp(target) ? { ...target, expression: `time() - (${target.expression} > 0)` } : target);
-  return { ...panel, targets, question: `${panel.question} The chart shows the timestamp's age.`.trim() };
 }
 
 /** The bundles that every process has. */
@@ -122,7 +121,7 @@ export function groups({ bundles, metadata, names }) {
         declared.add(panel.metric);
         // A source such as etcd has only some of a bundle's metrics. The other panels stay in their collapsed sections.
         const headline = panel.headline && !isMinor && isCharted(panel) && !(hasOnlyRows && panel.metric === "raft_node_state");
-        return { ...withAge(panel), headline, bundle: bundle.title, companions: panel.kind === "timeline" && headline ? extra : undefined };
+        return { ...panel, headline, bundle: bundle.title, companions: panel.kind === "timeline" && headline ? extra : undefined };
       }),
     }));
     // What nobody records here, an event store's panels beside a Raft cluster's, stays folded up behind the others.
@@ -155,7 +154,7 @@ export function groups({ bundles, metadata, names }) {
   for (const [metric, about] of [...known].sort(([a], [b]) => a.localeCompare(b))) {
     const name = about.type === "counter" && names.includes(`${metric}_total`) ? `${metric}_total` : metric;
     if (declared.has(name) || about.type === "info" || name === ENDED || /^ALERTS(_FOR_STATE)?$/.test(name)) continue;
-    others.push(banded(withAge(made(name, about))));
+    others.push(banded(made(name, about)));
   }
   const described = out.filter(describesService);
   const own = others.filter(({ metric }) => !COMMON.test(metric));
@@ -175,8 +174,8 @@ export function groups({ bundles, metadata, names }) {
 export const panelsOf = (all) => all.flatMap(({ sections }) => sections).flatMap(({ panels }) => panels);
 
 /**
- * Marks the panels that are shown with the alerts, and that `layOut` leaves out: an event store's ingestion, a chain's throughput and
- * latency, and the latencies that have stages, or else a Raft cluster's commit latency.
+ * Marks the panels that are shown with the alerts, and that `layOut` leaves out: an event store's ingestion, a chain's throughput,
+ * latency and failures, and the latencies that have stages, or else a Raft cluster's commit latency.
  */
 function markOverview(all, names) {
   const hasStages = ({ metric, kind }) => {
@@ -186,7 +185,8 @@ function markOverview(all, names) {
   const headlines = panelsOf(all).filter(({ headline }) => headline);
   const ingestions = all.map(({ ingestion }) => ingestion);
   for (const panel of headlines.filter(({ metric }) => ingestions.includes(metric))) panel.isInOverview = true;
-  for (const panel of panelsOf(all).filter(({ metric }) => CHAIN.includes(metric)).filter(hasData(names))) {
+  const isOfChain = (panel) => CHAIN.includes(panel.metric) || (isOfFailures(panel) && names.includes("hotstuff_own_state"));
+  for (const panel of panelsOf(all).filter(isOfChain).filter(hasData(names))) {
     const layout = panel.kind === "heatmap" ? { height: STAGED_HEIGHT } : { isBelowTable: true };
     Object.assign(panel, { headline: true, isInOverview: true }, layout);
   }
