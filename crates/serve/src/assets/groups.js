@@ -23,12 +23,15 @@ export function showGroupOf(labels) {
 
 export const showGroup = (group) => showGroupOf({ group });
 
-/** Returns the labels of each group. The listener has found any other than `group` in `raft_node_info`. */
+/** Returns the labels of each group. */
 async function findGroups() {
-  if (labelRoles.names.every((name) => name === "group")) {
-    return (await ask("label/group/values", { "match[]": witnesses })).map((group) => ({ group }));
-  }
-  const { result } = await ask("query", { query: `count by (${groupLabels().join(", ")}) (raft_node_info)` });
+  const match = { "match[]": witnesses };
+  const all = await ask("labels", match);
+  const used = groupLabels().filter((name) => all.includes(name));
+  if (used.length === 0) return [];
+  if (used.length === 1) return (await ask(`label/${used[0]}/values`, match)).map((value) => ({ [used[0]]: value }));
+  const selectors = witnesses.length ? witnesses : labelRoles.names.length ? ["raft_node_info"] : used.map((name) => `{${name}!=""}`);
+  const { result } = await ask("query", { query: `count by (${used.join(", ")}) (${selectors.join(" or ")})` });
   return result.map(({ metric }) => metric).filter(groupName);
 }
 

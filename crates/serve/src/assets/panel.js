@@ -7,7 +7,7 @@ import { Chart, Frame, drawLines, empty, keyOf, latest } from "./chart.js";
 import { colour, failure, make, notes, prose, say, seriesColour } from "./dom.js";
 import { EventList } from "./events.js";
 import { noteData, shownRange } from "./extent.js";
-import { inUnit, moment, named, telling } from "./format.js";
+import { inUnit, moment, named, telling, written } from "./format.js";
 import { Columns, QUANTILES, RECENT, drawHeatmap } from "./heatmap.js";
 import { groupLabels, labelName } from "./nodes.js";
 import { POINTS, plan, timesOf, view } from "./plan.js";
@@ -197,7 +197,7 @@ export class Panel {
         this.columns?.fill(map.data, range.end);
       }
       this.columns?.setRecent(last.data);
-      const remarks = this.spec.isQuiet ? null : notes([map, ...answers]);
+      const remarks = this.spec.isQuiet ? null : notes([map, ...answers].map((one) => this.spec.isQuery ? one : withoutHints(one)));
       // A note stays for as long as the points that it came with.
       if (remarks || !isContinued || shown.from > this.notedAt) this.notes.replaceChildren(remarks ?? "");
       if (remarks) this.notedAt = shown.to;
@@ -341,8 +341,8 @@ export class Panel {
     const own = this.asked.slice(this.spec.thresholds?.length ?? 0);
     const total = Math.max(rows.length, (own.length ? own : this.asked).reduce((sum, target) => sum + (target.total ?? 0), 0));
     this.extreme = total > kept.length ? orderOf(this.spec, kept[0]?.target ?? 0).extreme : null;
-    if (summed) say(this.portion, `All ${summed.toLocaleString("en")} series:`);
-    else say(this.portion, this.extreme ? `The ${kept.length} ${this.extreme} of ${total.toLocaleString("en")} series:` : "");
+    if (summed) say(this.portion, `All ${written(summed)} series:`);
+    else say(this.portion, this.extreme ? `The ${kept.length} ${this.extreme} of ${written(total)} series:` : "");
     return kept;
   }
 
@@ -494,6 +494,11 @@ export class Panel {
     this.controller?.abort();
     this.chart.destroy();
   }
+}
+
+/** Drops the infos of an empty answer. They are for the author of its query, and may suggest another name. */
+function withoutHints(one) {
+  return (one?.data.result ?? one?.data.columns)?.length ? one : { warnings: one?.warnings };
 }
 
 /** Whether an alert's threshold is met. */

@@ -5,8 +5,8 @@ use tachometer::Registry;
 use tachometer::catalogue::raft::{Outcome, RaftMetrics};
 use tachometer::rules::RuleFile;
 
-use crate::browser::driver::Browser;
-use crate::browser::{scroll_to, wait_for_texts};
+use crate::browser::driver::{Browser, ENTER};
+use crate::browser::{save_screenshot, scroll_to, wait_for_texts};
 use crate::common::broker::Process;
 
 fn serve(registry: &Registry) -> Process {
@@ -122,6 +122,51 @@ fn the_throughput_adds_up_groups_that_differ_in_a_label_without_a_role() {
         let text = browser.text("[data-metric=throughput]")?;
         text.split("entries").nth(1)?.trim_start().starts_with("20/s").then_some(())
     });
+}
+
+#[test]
+#[ignore = "needs Chromium"]
+fn a_group_is_found_by_any_label_of_a_group_without_the_ids_of_its_nodes() {
+    for (labels, text, chips) in [
+        (&["partition"][..], "partition=2", &["partition = 2"][..]),
+        (&["shard", "partition"], "shard=2", &["shard = 2", "partition = 2"]),
+    ] {
+        let registry = Registry::new();
+        let _replicas = ["1", "2"].map(|value| {
+            let scope = registry.scope(labels.iter().map(|name| (*name, value))).expect("a scope");
+            let raft = RaftMetrics::register(&scope).expect("a bundle");
+            raft.current_term.set(1.0);
+            raft
+        });
+        let mut process = serve(&registry);
+        process.advance(1);
+        let browser = Browser::start(1440, 900);
+        browser.go(&process.url());
+        browser.wait("the search box", |browser| {
+            (browser.count("#search:not([hidden])") == 1).then_some(())
+        });
+        browser.run("document.getElementById('group').focus()");
+        browser.press(&format!("{text}{ENTER}"));
+        wait_for_texts(&browser, "#filters .name", chips);
+        save_screenshot(&browser, "partition.png");
+    }
+}
+
+#[test]
+#[ignore = "needs Chromium"]
+fn only_a_typed_query_is_told_of_a_similar_name() {
+    let (_process, browser) = open();
+    let script = "return import('./page/panel.js').then(({ Panel }) => Promise.all([
+        { kind: 'lines', targets: [{ expression: 'raft_current_team', legend: '' }] },
+        { kind: 'heatmap', histogram: 'raft_current_team', targets: [] },
+        { kind: 'lines', targets: [{ expression: 'raft_current_team', legend: '' }], isQuery: true },
+      ].map(async (spec) => {
+        const clock = { now: Number((await (await fetch('api/v1/query?query=time()')).json()).data.result[1]), least: 1 };
+        const panel = new Panel({ metric: 'raft_current_team', title: '', thresholds: [], labels: [], ...spec }, () => clock, () => {}, () => {});
+        await panel.load();
+        return panel.error?.message ?? panel.element.textContent.includes('did you mean raft_current_term');
+      })))";
+    assert_eq!(browser.run(script), json!([false, false, true]));
 }
 
 #[test]
