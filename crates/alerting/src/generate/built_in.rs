@@ -3,6 +3,7 @@
 
 use super::dashboard::Dashboard;
 use std::collections::HashSet;
+use tachometer_catalogue::labels::REPLICA_LABELS;
 use tachometer_engine::declare::{Bundle, Panel, PanelKind, PanelUnit};
 
 /// The name of a bundle's struct, and the sections to show. An empty list selects all sections.
@@ -111,22 +112,24 @@ fn fleet_dashboard(built_in: &[&Bundle]) -> Dashboard {
             ),
     ];
     if let Some(raft) = prefix_of("RaftMetrics") {
+        // Any label may name a group, so these panels keep all labels, and show them as the legend.
+        let replica = REPLICA_LABELS.join(", ");
         overview.extend([
             Panel::new("Raft: commits by instance", PanelKind::Lines)
                 .asks("How many entries does each group commit on each instance?")
                 .plots(
                     // Use `max`, because the replicas in one instance commit the same entries.
                     format!(
-                        "max by (instance, group) (rate({raft}entries_committed_total[$window]))"
+                        "max without ({replica}, node) (rate({raft}entries_committed_total[$window]))"
                     ),
-                    "{{instance}} {{group}}",
+                    "",
                 )
                 .shown_in(PanelUnit::PerSecond),
             Panel::new("Raft: slowest followers", PanelKind::Lines)
                 .asks("Which followers lag behind the quorum?")
                 .plots(
                     format!("topk(5, {raft}follower_lag_seconds)"),
-                    "{{instance}} {{group}} {{follower}}",
+                    "",
                 )
                 .shown_in(PanelUnit::Seconds),
         ]);
