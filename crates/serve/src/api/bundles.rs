@@ -80,6 +80,9 @@ fn panels(series: &Series, bounds: Bounds<'_>) -> Vec<Value> {
 /// 0 is the main panel.
 fn panel_json(series: &Series, panel: Panel, index: usize) -> Value {
     let Panel { title, question, kind, unit, targets, thresholds, states, histogram } = panel;
+    // The earliest time has the highest age.
+    let age = format!("time() - ({} > 0)", series.full_name());
+    let is_age = targets.iter().any(|target| target.expression(WINDOW) == age);
     let labels = series.labels().iter();
     let labels = labels.map(|label| json!({ "name": label.name, "values": label.values }));
     let targets = targets
@@ -104,7 +107,7 @@ fn panel_json(series: &Series, panel: Panel, index: usize) -> Value {
         "kind": panel_kind_name(kind),
         "unit": unit_name(unit),
         "headline": index == 0 && series.is_headline(),
-        "low_is_worse": index == 0 && series.is_low_worse(),
+        "low_is_worse": index == 0 && series.is_low_worse() && !is_age,
         "derived": series.expression(),
         "targets": targets.collect::<Value>(),
         "thresholds": thresholds.collect::<Value>(),

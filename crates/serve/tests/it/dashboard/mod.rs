@@ -210,6 +210,30 @@ fn lists_registered_and_configured_bundles() {
 }
 
 #[test]
+fn the_earliest_timestamp_is_the_worst_also_as_an_age() {
+    tachometer::bundle! {
+        /// Metrics of backups.
+        struct BackupMetrics("backup_", "Backups") {
+            "Backups":
+            /// When the last one ended.
+            ended: Gauge = "end_timestamp_seconds" => low_is_worse();
+            /// The copies that exist.
+            copies: Gauge = "copies" => low_is_worse();
+        }
+    }
+    let fixture = Fixture::new();
+    let builder = fixture.builder().bundles([BackupMetrics::declaration()]);
+    let listener = builder.bind(&fixture.engine, "127.0.0.1:0").unwrap();
+    let all = data(listener.local_addr(), "/api/v1/bundles");
+    let panels = &all.as_array().unwrap().last().unwrap()["sections"][0]["panels"];
+    assert_eq!(
+        panels[0]["targets"][0]["expression"],
+        "time() - (backup_end_timestamp_seconds > 0)"
+    );
+    assert_eq!([&panels[0]["low_is_worse"], &panels[1]["low_is_worse"]], [false, true]);
+}
+
+#[test]
 fn heat_map_has_one_column_per_step() {
     let fixture = Fixture::new();
     fixture.step(0.0);
