@@ -170,6 +170,8 @@ fn a_group_that_is_being_removed_does_not_make_its_nodes_down() {
             fleet.registry.scope([("instance", &*format!("n{id}")), ("group", "old")]).unwrap();
         RaftConditionMetrics::register(&scope).unwrap().node_info.at([id]).set(1.0);
         let raft = RaftMetrics::register(&scope).unwrap();
+        // The term tells this group from one that has never started.
+        raft.current_term.set(1.0);
         raft.running.set(0.0);
         peers.push(raft.peer("3"));
     }
