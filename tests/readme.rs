@@ -182,7 +182,7 @@ fn relative_links_resolve() {
     assert!(link_count > 40, "{link_count} links");
 }
 
-/// Cargo silently skips the unit tests of a library or program that has `test = false`.
+/// Cargo silently skips the tests of a target that has `test = false`, unless another target builds the same source.
 #[test]
 fn targets_without_a_test_binary_have_no_unit_tests() {
     let mut cargo = std::process::Command::new(env!("CARGO"));
@@ -190,19 +190,29 @@ fn targets_without_a_test_binary_have_no_unit_tests() {
     let output = cargo.current_dir(env!("CARGO_MANIFEST_DIR")).output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     let metadata: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
+    let packages = metadata["packages"].as_array().unwrap().iter();
+    let targets = Vec::from_iter(packages.flat_map(|it| it["targets"].as_array().unwrap()));
+    let root_of = |target: &serde_json::Value| {
+        Path::new(target["src_path"].as_str().unwrap()).canonicalize().unwrap()
+    };
+    let tested =
+        Vec::from_iter(targets.iter().filter(|it| it["test"] == true).map(|it| root_of(it)));
     let mut paths = Vec::new();
-    for package in metadata["packages"].as_array().unwrap() {
-        let targets = package["targets"].as_array().unwrap().iter().filter(|target| {
-            !matches!(target["kind"][0].as_str().unwrap(), "bench" | "example" | "test")
-        });
-        for target in targets.filter(|target| target["test"] == false) {
-            let root = Path::new(target["src_path"].as_str().unwrap());
-            // A library's modules are beside it. The programs are single files.
-            let folder = root.parent().filter(|_| root.ends_with("src/lib.rs"));
-            paths.push(folder.unwrap_or(root).to_owned());
+    for target in targets {
+        let root = root_of(target);
+        // `./check` names the other test targets that have `test = false`.
+        let is_exempt = matches!(target["kind"][0].as_str().unwrap(), "bench" | "example" | "test");
+        if tested.contains(&root) {
+            continue;
+        } else if root.ends_with("src/lib.rs") || root.ends_with("it/main.rs") {
+            // Their modules are beside them. The programs are single files.
+            paths.push(root.parent().unwrap().to_owned());
+        } else if !is_exempt {
+            paths.push(root);
         }
     }
-    assert!(paths.contains(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src")), "{paths:?}");
+    let top_level = Path::new(env!("CARGO_MANIFEST_DIR")).join("src").canonicalize().unwrap();
+    assert!(paths.contains(&top_level), "{paths:?}");
     while let Some(path) = paths.pop() {
         if path.is_dir() {
             paths.extend(path.read_dir().unwrap().map(|entry| entry.unwrap().path()));
