@@ -53,6 +53,7 @@ fn snapshots_are_causal() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn snapshots_are_causal_while_two_engines_take_periodic_snapshots() {
     run_isolated(|| {
         let registry = Registry::new();

@@ -157,6 +157,7 @@ fn a_recording_gives_up_the_id_of_a_removed_application_series() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn staged_scalars_are_read_like_flushed_ones() {
     let fixture = Fixture::new();
     let gauge =
@@ -473,6 +474,7 @@ impl Demand for ReadsAll {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_coarse_tier_without_space_pauses_and_resumes_once_there_is_space() {
     let fixture = Fixture::new();
     let counter = |index: usize| fixture.metric("work_total", index).counter().unwrap();

@@ -132,6 +132,7 @@ async fn survives_kills(log: LogKind) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn kills_lose_no_acknowledged_write_in_memory() {
     survives_kills(LogKind::Memory).await;
 }

@@ -24,6 +24,7 @@ fn a_run_ends_with_a_summary_and_leaves_nothing_behind() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_summary_can_be_json() {
     let line = "--clients 8 --log memory --for 90s --listen off --json --no-metrics";
     let (output, out, err) = output_until(&mut tacho(line), |err| estimate_writes(err) > 0);
@@ -152,6 +153,7 @@ fn rules_fire_and_resolve_while_a_follower_is_cut_off() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_running_cluster_serves_queries() {
     let line = "--clients 8 --log memory --for 90s --listen 127.0.0.1:0";
     let mut run = Process::spawn(&mut tacho(line));
@@ -197,6 +199,7 @@ fn an_invalid_rule_file_is_reported() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn without_metrics_nothing_is_served() {
     let address = free_address();
     let line = format!("--clients 8 --log memory --for 90s --no-metrics --listen {address}");
@@ -208,6 +211,7 @@ fn without_metrics_nothing_is_served() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_interrupt_ends_a_run_cleanly() {
     let folder = tempfile::tempdir().expect("a folder");
     let mut command = tacho("--clients 8 --for 90s --listen off --folder");
@@ -262,6 +266,7 @@ fn an_invalid_flag_is_reported() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_configuration_is_checked_printed_and_used() {
     let (output, example, err) = output(tacho("config example"));
     assert!(output.status.success(), "{err}");

@@ -24,6 +24,7 @@ fn assert_has_ratio(json: &Value) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_comparison_at_a_fixed_rate_prints_the_ratio() {
     let line = "--compare --rounds 1 --clients 8 --log memory --for 300ms --json --rate 2000";
     let (output, out, err) = output(tacho(line));

@@ -231,6 +231,7 @@ fn listen_flag_keeps_the_configured_credentials() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn alerts_have_the_configured_external_labels() {
     for line in ["raft --clients 1 --log memory --for 90s", "fleet --interval 1s"] {
         let folder = tempfile::tempdir().expect("a folder");

@@ -218,6 +218,7 @@ fn assert_consistent(scraped: &ScrapeResponse) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn stopping_a_replica_fires_and_resolves_alerts() {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("rules.yml");

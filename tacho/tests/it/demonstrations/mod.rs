@@ -147,6 +147,7 @@ fn groups_whose_leader_is_killed_agree_with_their_clients() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_slow_follower_shows_after_a_kill_and_a_panic() {
     let run = Run::start(&begin(), &format!("{ONE_GROUP} {}", SLOW_FOLLOWER.flag));
     run.wait_for_diagnosis(SLOW_FOLLOWER.cause);

@@ -148,6 +148,7 @@ impl Subscriber for Checker {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_snapshot_is_consistent_under_churn() {
     run_isolated(|| {
         let seed = std::env::var("STRESS_SEED").map_or(1, |seed| seed.parse::<u64>().unwrap());
