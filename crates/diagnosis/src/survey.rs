@@ -131,9 +131,10 @@ pub fn survey(
     }
     let turnover = Turnover::read(evidence, run)?;
     let still_slow = slow_across_leaders(evidence, run)?;
-    let mut of_removed = Vec::new();
+    let (mut removed, mut of_removed) = (HashSet::new(), Vec::new());
     for group in 0..evidence.groups.len() {
-        if evidence.is_removed(group) {
+        if evidence.is_removed(group) && !unserved.contains_key(&group) {
+            removed.insert(group);
             let down = evidence.members(group).filter(|replica| !replica.runs_elsewhere);
             of_removed.extend(down.filter_map(|replica| of_replica(evidence, replica)));
             continue;
@@ -165,6 +166,7 @@ pub fn survey(
     let voters = evidence
         .replicas
         .iter()
+        .filter(|it| !removed.contains(&it.group))
         .filter(|it| it.chain.is_some() || !(it.is_non_member || it.is_learner));
     for process in evidence.processes.values().filter(|process| process.is_absent()) {
         if !voters.clone().any(|replica| process.may_know(replica)) {

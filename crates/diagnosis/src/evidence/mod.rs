@@ -74,7 +74,7 @@ pub(crate) struct Replica {
     /// The ID of the leader that the replica follows.
     pub leader: Option<f64>,
     pub term: f64,
-    /// Whether the replica's term is known to be 0.
+    /// Whether the replica does not run, and its term is 0, or NaN because it has not reported its role.
     pub has_no_term: bool,
     /// Whether the replica's term and its last log index are both known to be 0.
     pub is_empty: bool,
@@ -457,7 +457,7 @@ impl Replica {
 
     /// Whether this Raft replica is registered, and has not run since.
     pub fn never_started(&self) -> bool {
-        self.is_stopped && self.has_no_term && self.stops == 0.0 && self.chain.is_none()
+        self.has_no_term && self.stops == 0.0 && self.chain.is_none()
     }
 
     pub fn has_slow_applies(&self) -> bool {
@@ -507,10 +507,10 @@ impl Evidence {
         self.groups[group].iter().map(|index| &self.replicas[*index])
     }
 
-    /// Whether a group has run, and all of its replicas have stopped without an error, while some of
-    /// their nodes run other groups. The other nodes are down.
+    /// Whether a group has run, and all of its replicas have stopped once and without an error, while
+    /// some of their nodes run other groups. The other nodes are down.
     pub fn is_removed(&self, group: usize) -> bool {
-        self.members(group).all(|replica| replica.is_stopped && replica.failure == 0)
+        self.members(group).all(|it| it.is_stopped && it.failure == 0 && it.stops <= 1.0)
             && self.members(group).any(|it| it.runs_elsewhere && !it.never_started())
     }
 

@@ -336,9 +336,11 @@ impl Evidence {
         read("raft_current_leader >= 0", |replica, _, value| replica.leader = Some(value))?;
         let empty = "raft_current_term == 0 and raft_last_log_index == 0 and raft_running == 1";
         read(empty, |replica, _, _| replica.is_empty = true)?;
-        read("raft_current_term", |replica, _, value| {
-            (replica.term, replica.has_no_term) = (value, value == 0.0)
-        })?;
+        read("raft_current_term", |replica, _, value| replica.term = value)?;
+        read(
+            "raft_running == 0 and raft_current_term unless raft_current_term > 0",
+            |it, _, _| it.has_no_term = true,
+        )?;
         read(&growth("raft_leader_changes_total", "1m"), |replica, _, value| {
             replica.leader_changes = value
         })?;

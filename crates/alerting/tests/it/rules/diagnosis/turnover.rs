@@ -16,6 +16,8 @@ enum State {
     Unregistered,
     /// The replica has a probe, and has not started.
     Waits,
+    /// The same, but its term is NaN.
+    Replays,
     /// The replica runs, and has no leader.
     Elects,
     /// The replica commits entries. That of node 1 leads.
@@ -33,11 +35,12 @@ const STAYS: Life<'_> = &[(Serves, END)];
 /// in `state` for `seconds`, and has committed entries for `served` seconds.
 fn series(id: usize, state: State, seconds: i64, served: i64) -> Vec<(&'static str, String, f64)> {
     let is_leader = id == 1 && state == Serves;
+    let is_known = !matches!(state, Waits | Replays);
     let plain = [
         ("running", matches!(state, Elects | Serves).into()),
-        ("member", (state != Waits).into()),
-        ("cluster_size", if state == Waits { 0.0 } else { 3.0 }),
-        ("current_term", (state != Waits).into()),
+        ("member", is_known.into()),
+        ("cluster_size", if is_known { 3.0 } else { 0.0 }),
+        ("current_term", if state == Replays { f64::NAN } else { is_known.into() }),
         ("serving", is_leader.into()),
         ("entries_committed_total", served as f64),
         ("quorum_absent_seconds", if state == Elects { seconds as f64 } else { 0.0 }),
@@ -73,14 +76,28 @@ fn add_replica(mut source: MemorySource, group: &str, id: usize, life: Life<'_>)
     source
 }
 
-fn survey_of(old: [Life<'_>; 3], other: [Life<'_>; 3]) -> Survey {
+fn source_of(old: [Life<'_>; 3], other: [Life<'_>; 3]) -> MemorySource {
     let mut source = MemorySource::default();
     for (group, lives) in [("old", old), ("other", other)] {
         for (id, life) in (1..).zip(lives) {
             source = add_replica(source, group, id, life);
         }
     }
-    survey(&source, END * 1_000, &Settings::default(), None, &[]).unwrap()
+    source
+}
+
+fn survey_at_end(source: &MemorySource) -> Survey {
+    survey(source, END * 1_000, &Settings::default(), None, &[]).unwrap()
+}
+
+fn survey_of(old: [Life<'_>; 3], other: [Life<'_>; 3]) -> Survey {
+    survey_at_end(&source_of(old, other))
+}
+
+/// Returns a sample for each scrape, whose value is a function of the seconds before [`END`].
+fn samples(value: impl Fn(i64) -> i64) -> Vec<(i64, f64)> {
+    let seconds = (0..=END).step_by(INTERVAL as usize);
+    seconds.map(|second| (second * 1_000, value(END - second) as f64)).collect()
 }
 
 fn assert_healthy(other: [Life<'_>; 3]) -> Survey {
@@ -110,6 +127,7 @@ fn a_group_that_is_being_created_is_no_fault() {
 #[test]
 fn a_group_that_never_starts_is_a_fault() {
     assert_eq!(faults(&survey_of([STAYS; 3], [&[(Waits, 30)]; 3])), STOPPED_ON_ALL);
+    assert_eq!(faults(&survey_of([STAYS; 3], [&[(Replays, 30)]; 3])), STOPPED_ON_ALL);
     assert_eq!(faults(&survey_of([STAYS; 3], [&[(Elects, 12)]; 3])), ["- unknown"]);
 }
 
@@ -147,4 +165,35 @@ fn a_replica_that_stops_is_a_doubt_until_it_is_seen_that_its_group_stays() {
     for life in [stays_stopped, flaps] {
         assert_eq!(faults(&survey_of([STAYS; 3], [STAYS, STAYS, life])), ["3 down"]);
     }
+}
+
+#[test]
+fn a_stopped_group_hides_no_dead_node() {
+    let mut source = source_of([STAYS; 3], [&[(Serves, END), (Stopped, 100)], &[], &[]]);
+    for id in [4, 5] {
+        source = add_replica(source, "other", id, &[(Serves, END), (Unregistered, 100)]);
+    }
+    for id in 1..=5 {
+        let labels = [("__name__", "up"), ("instance", &*format!("n{id}"))];
+        source = source.with(&labels, &samples(|ago| (id <= 3 || ago > 100).into()));
+    }
+    // No running peer can tell a dead node from one that only cannot be scraped.
+    assert_eq!(faults(&survey_at_end(&source)), ["4 unknown", "5 unknown"]);
+}
+
+#[test]
+fn a_stopped_group_is_not_removed_if_it_keeps_stopping_or_its_clients_suffer() {
+    let flaps: Life<'_> = &[(Serves, END), (Stopped, 40), (Serves, 30), (Stopped, 20)];
+    assert!(!survey_of([STAYS; 3], [flaps; 3]).faults.is_empty());
+
+    let labels = [
+        ("__name__", "raft_requests_total"),
+        ("group", "other"),
+        ("instance", "n1"),
+        ("operation", "write"),
+        ("result", "error"),
+    ];
+    let source = source_of([STAYS; 3], [&[(Serves, END), (Stopped, 100)]; 3]);
+    let found = survey_at_end(&source.with(&labels, &samples(|ago| 10 * (100 - ago).max(0))));
+    assert_eq!(Vec::from_iter(found.faults.iter().map(|it| it.groups.concat())), ["other"]);
 }
