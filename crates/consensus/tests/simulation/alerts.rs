@@ -54,7 +54,8 @@ pub fn explains(episode: Episode, name: &str) -> bool {
         }
         BrokenDisk | BrokenApply => &[UNRESPONSIVE, &["RaftNodeFailed"]],
         DistantFollower => &[&["RaftFollowerSlow"]],
-        HeavyLoss => &[&["RaftRpcErrors"]],
+        // A run of lost requests can keep the follower behind. `truth` checks the lag that is reported.
+        HeavyLoss => &[&["RaftRpcErrors", "RaftFollowerLag"]],
         QuorumLost | LongOutage => {
             &[UNRESPONSIVE, STUCK, &["RaftNoQuorum", "RaftNoLeader", "RaftLeaderIsolated"]]
         }
