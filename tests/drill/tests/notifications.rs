@@ -327,8 +327,8 @@ fn each_recording_of_an_outage_pages_with_any_one_node_silenced() {
             }
         }
     }
-    // No request is reported in these, and no canary runs. So only the leader knows that its writes are slow.
-    assert_eq!(hidden, ["all-disks-slow-65", "overload-59"]);
+    // This run reports no request and has no canary. So only the leader knows that its writes are slow.
+    assert_eq!(hidden, ["all-disks-slow-65"]);
     assert!(silenced.iter().any(|(name, ..)| name == "kill-majority-41 ash"));
 
     thread::scope(|scope| {
