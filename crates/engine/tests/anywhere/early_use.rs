@@ -55,6 +55,9 @@ pub fn enter_allocator() {
 /// allocates inside the engine.
 fn fork_after(early_use: fn()) {
     run_isolated(|| {
+        // The harness's main thread allocates until it waits for this test. If it recorded that, it
+        // would start the engine, but not this thread's allocator.
+        wait_until_blocked(std::process::id() as libc::pid_t);
         IS_UNSTARTED.set(true);
         early_use();
         drop(black_box(Box::new(0)));
