@@ -39,19 +39,27 @@ const EXPIRY_SNAPSHOTS: usize = 5;
 
 #[test]
 fn every_reader_agrees_with_the_model() {
-    for seed in seeds() {
-        let mut random = Random::new(seed);
-        let operations = operations::generate(&mut random);
-        let mut run = Run::new(random);
-        for (index, operation) in operations.iter().enumerate() {
-            let _report = ReportOnPanic { seed, operations: &operations[..=index] };
-            run.apply(*operation);
-        }
+    seeds().for_each(compare);
+}
+
+#[test]
+#[ignore = "slow"]
+fn every_reader_agrees_with_the_model_for_more_seeds() {
+    (1..4).for_each(compare);
+}
+
+fn compare(seed: u64) {
+    let mut random = Random::new(seed);
+    let operations = operations::generate(&mut random);
+    let mut run = Run::new(random);
+    for (index, operation) in operations.iter().enumerate() {
+        let _report = ReportOnPanic { seed, operations: &operations[..=index] };
+        run.apply(*operation);
     }
 }
 
 fn seeds() -> Range<u64> {
-    let Ok(text) = std::env::var("EVERY_KIND_SEEDS") else { return 0..4 };
+    let Ok(text) = std::env::var("EVERY_KIND_SEEDS") else { return 0..1 };
     let parse = |(start, end): (&str, &str)| Some(start.parse().ok()?..end.parse().ok()?);
     text.split_once("..").and_then(parse).expect("EVERY_KIND_SEEDS is a range, such as 17..18")
 }

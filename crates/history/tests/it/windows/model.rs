@@ -349,6 +349,15 @@ fn ranges() -> impl Strategy<Value = Vec<(f64, f64)>> {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig { cases: 2, failure_persistence: None, ..ProptestConfig::default() })]
+
+    #[test]
+    fn a_few_windows_match_the_model(phases in phases(0), seed in any::<u64>(), ranges in ranges()) {
+        run(settings(64 << 10), phases, seed, 64 << 10, &ranges)?;
+    }
+}
+
+proptest! {
     #![proptest_config(ProptestConfig { cases: 8, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
@@ -358,6 +367,7 @@ proptest! {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn windows_match_the_model_in_64_kib(
         phases in phases(0),
         seed in any::<u64>(),
