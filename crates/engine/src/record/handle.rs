@@ -136,8 +136,10 @@ impl RawHandle {
         buckets: &Buckets,
         combinations: impl Fn() -> Combinations,
     ) -> Result<(), Error> {
-        // A handle without a declared name came from a registry, so it needs no registration.
-        if !self.metadata.name().is_empty() {
+        // A handle from a registry has no declared name, and needs no registration. A `static`
+        // with an empty name differs from it in having neither a route nor a guard.
+        let has_slot = self.route().is_bound() || self.metadata.borrow_guard().is_some();
+        if !self.metadata.name().is_empty() || !has_slot {
             if let Some(definition) = self.definition(kind, *buckets) {
                 Registry::global().bind(&definition, &combinations())?;
             }

@@ -170,12 +170,14 @@ fn rejections_beyond_the_listing_limit_are_still_counted() {
 #[test]
 fn registering_a_static_with_an_invalid_name_returns_the_error() {
     static COUNTER: Counter = Counter::new("bad-counter", "A dash.");
+    static NAMELESS: Counter = Counter::new("", "No name.");
     static TYPED: TypedFamily<Counter, (u64, bool)> =
         TypedFamily::new("bad-typed", "A dash.", ["peer", "ok"]);
     static BAD_LABEL: Family<Counter, 1> = Family::new("label_total", "A dash.", ["bad-label"]);
     run_isolated(|| {
         for (name, result) in [
             ("bad-counter", COUNTER.register()),
+            ("", NAMELESS.register()),
             ("9-bad", BAD_NAME.register()),
             ("bad_unit", BAD_UNIT.register()),
             ("bad gauge", BAD_GAUGE.register()),
