@@ -183,7 +183,7 @@ impl HttpLayer {
         let durations = registry.metric("http_request_duration_seconds", help);
         let help = "Requests in progress.";
         let in_flight = registry.up_down_counter("http_requests_in_flight", help)?;
-        let help = "Requests whose future was dropped before it produced a response.";
+        let help = "Requests whose future or body was dropped before it completed.";
         let dropped = registry.metric("http_requests_dropped_total", help);
         let grpc = registry.metric("http_grpc_responses_total", "gRPC calls by status code.");
         let requests =
