@@ -44,9 +44,9 @@ use crate::{alerts, settings};
 /// The default duration of the instrumented run. The control run takes half as long.
 const DEFAULT_DURATION: Duration = Duration::from_secs(30);
 
-/// The time between starting the profiler and reading it. The delay keeps each thread's first
-/// sample out of the measurement, because that sample includes all of the clock reads that the
-/// thread made before profiling began.
+/// The time between starting the profiler and reading it. A thread reports its clock reads at its
+/// next sample, so the reads that the measurement gains at its start make up for those that it
+/// loses at its end.
 const PROFILER_WARM_UP: Duration = Duration::from_millis(300);
 
 /// The result of `--overhead`.

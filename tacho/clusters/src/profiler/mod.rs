@@ -14,7 +14,7 @@ use std::io;
 use std::marker::PhantomData;
 use std::pin::Pin;
 use std::sync::atomic::Ordering::{Relaxed, SeqCst};
-use std::sync::atomic::{AtomicU8, AtomicU64, compiler_fence};
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, compiler_fence};
 use std::task::{Context, Poll};
 
 /// The code that a thread is running.
@@ -53,6 +53,9 @@ thread_local! {
 // The totals of all threads. They are statistics, so all accesses are relaxed.
 static SAMPLES_BY_MARK: [AtomicU64; 3] = [const { AtomicU64::new(0) }; 3];
 static CLOCK_READS: AtomicU64 = AtomicU64::new(0);
+/// Whether a profiler has started. Earlier clock reads are not counted, because a thread's first
+/// sample would add all of them to the measurement.
+static HAS_STARTED: AtomicBool = AtomicBool::new(false);
 
 /// A guard that restores the thread's previous mark when dropped. It is not `Send`, so a task cannot
 /// hold it across an `await`; use [`attribute`] for futures.
@@ -119,7 +122,8 @@ fn replace_mark(mark: u8) -> u8 {
 
 #[inline]
 pub(crate) fn count_clock_read() {
-    THREAD.with(|thread| thread.clock_reads.store(thread.clock_reads.load(Relaxed) + 1, Relaxed));
+    let read = u64::from(HAS_STARTED.load(Relaxed));
+    THREAD.with(|it| it.clock_reads.store(it.clock_reads.load(Relaxed) + read, Relaxed));
 }
 
 pin_project_lite::pin_project! {
@@ -188,6 +192,7 @@ impl Profiler {
     /// Starts sampling. Replaces the process's `SIGPROF` handler permanently.
     #[cfg(target_os = "linux")]
     pub fn start() -> io::Result<Self> {
+        HAS_STARTED.store(true, Relaxed);
         Ok(Self { _timers: timer::start_on_all_threads(take_sample)? })
     }
 
@@ -263,6 +268,8 @@ pub(crate) mod tests {
 
         const SAMPLES: u64 = 400;
         test_support::run_isolated(|| {
+            // The profiler must not count this read.
+            Stamp::now();
             let profiler = Profiler::start().unwrap();
             let start = thread_time();
             let (mut demo_time, mut adapter_time) = (Duration::ZERO, Duration::ZERO);
