@@ -23,7 +23,10 @@
 #![deny(unsafe_code)]
 #![warn(missing_docs)]
 // The lower layers have parts that only these features use. Unused code is not compiled.
-#![cfg_attr(not(all(feature = "standalone", feature = "sums")), allow(dead_code))]
+#![cfg_attr(
+    not(all(feature = "derive", feature = "standalone", feature = "sums")),
+    allow(dead_code)
+)]
 
 pub mod adapter;
 mod aggregate;

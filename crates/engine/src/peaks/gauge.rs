@@ -59,7 +59,6 @@ pub(super) struct Inner {
     /// The private registry that owns `values`. No engine reads it.
     _registry: Registry,
     /// The scope that has the gauge's series, and the gauge's name.
-    #[cfg_attr(not(feature = "derive"), allow(dead_code))]
     pub(super) origin: AssertUnwindSafe<(WeakRegistry, String)>,
 }
 

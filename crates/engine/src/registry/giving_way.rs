@@ -33,7 +33,6 @@ pub fn giving_way(registry: &Registry) -> Registry {
 
 /// Which other metrics those of a view give way to.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[cfg_attr(not(feature = "derive"), allow(dead_code))]
 pub(crate) enum GivesWay {
     /// They are the application's.
     #[default]

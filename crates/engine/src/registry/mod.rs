@@ -25,7 +25,6 @@ pub(crate) mod configure;
 mod contents;
 mod durations;
 pub(crate) mod dynamic;
-#[cfg_attr(not(feature = "derive"), allow(dead_code))]
 pub(crate) mod early;
 mod edits;
 pub(crate) mod expiry;

@@ -32,7 +32,6 @@ pub struct Summaries {
     pub(super) name: String,
     help: String,
     /// The scope that owns the metric.
-    #[cfg_attr(not(feature = "derive"), allow(dead_code))]
     pub(super) registry: WeakRegistry,
     config: Config,
     precision: Precision,
@@ -110,7 +109,6 @@ pub(super) struct SharedState {
     is_dirty: AtomicBool,
     pub(super) is_expired: AtomicBool,
     /// The metric that has this series.
-    #[cfg_attr(not(feature = "derive"), allow(dead_code))]
     pub(super) family: AssertUnwindSafe<Weak<Summaries>>,
 }
 
