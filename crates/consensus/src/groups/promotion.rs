@@ -38,7 +38,7 @@ struct Promoted {
     group: Arc<Group>,
     series: Arc<Series>,
     example: Option<Example>,
-    _listing: Gauge,
+    listing: Gauge,
 }
 
 /// Why and since when a group has series of its own as an example of a trouble.
@@ -119,9 +119,12 @@ impl Promotions {
         }
 
         for name in self.unneeded(shards, &wanted, places - wanted.len(), now) {
-            let Some(Promoted { group, series, .. }) = self.promoted.remove(&name) else {
+            let Some(Promoted { group, series, listing, .. }) = self.promoted.remove(&name) else {
                 continue;
             };
+            // The listing must end together with the group's series. Merely dropped, it would
+            // outlast them, and a scrape in between would hide the demotion from the rules.
+            listing.unregister();
             group.timeline.hand_over(&remainder.series);
             shards.set_promoted(&group, false, totals);
             self.ending.insert(name, series);
@@ -183,8 +186,8 @@ impl Promotions {
         group.collect();
         group.timeline.hand_over(&series);
         group.collect();
-        let _listing = remainder.list(&group.name);
-        let promoted = Promoted { group: group.clone(), series, example: None, _listing };
+        let listing = remainder.list(&group.name);
+        let promoted = Promoted { group: group.clone(), series, example: None, listing };
         self.promoted.insert(group.name.clone(), promoted);
         Ok(())
     }

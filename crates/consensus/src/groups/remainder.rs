@@ -74,8 +74,8 @@ impl Remainder {
         })
     }
 
-    /// Exports `raft_groups_promoted` for the group `name` until the result is dropped. That tells
-    /// the rules that the node's counts include this group.
+    /// Exports `raft_groups_promoted` for the group `name` until the result is unregistered. That
+    /// tells the rules that the node's counts include this group.
     pub fn list(&self, name: &str) -> Gauge {
         let listing = self.metrics.promoted.member([name]);
         listing.set(1.0);

@@ -14,7 +14,7 @@ use raft::{Config, RawNode, StateRole};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tachometer::catalogue::canary::CanaryMetrics;
-use tachometer::catalogue::raft::rows::group_directory;
+use tachometer::catalogue::raft::rows::{OTHER_GROUPS, group_directory};
 use tachometer::facade::raft::{Probe, ProbedNode};
 use tachometer::rules::RuleManager;
 use tachometer::{Clock as _, Engine, History, ManualClock, Registry};
@@ -288,6 +288,18 @@ impl Cluster {
         }
         println!("paged after {} s: {:?}", self.second - began, self.report.pages);
         self.report.pages.keys().map(|(_, group)| group.as_str()).collect()
+    }
+
+    /// Returns the groups that the label `label` of the metric `name` has in the last snapshot, each with its node.
+    pub fn groups_in(&self, name: &str, label: &str) -> BTreeSet<[String; 2]> {
+        let mut groups = BTreeSet::new();
+        for series in self.engine.snapshot().select(name, &[]) {
+            let pair = [label, "instance"].map(|label| series.label(label).unwrap().to_owned());
+            if pair[0] != OTHER_GROUPS {
+                groups.insert(pair);
+            }
+        }
+        groups
     }
 
     /// Returns what `tacho diagnose` would find now.

@@ -292,3 +292,30 @@ fn groups_that_come_and_go_blame_no_node() {
 fn groups_that_come_and_go_much_later_on_one_node_blame_no_node() {
     come_and_go_quietly(9);
 }
+
+/// A scrape that lists a group, but lacks its series, would hide the demotion from the rules. They would take the time until
+/// the next promotion for an outage.
+#[test]
+fn each_snapshot_lists_exactly_the_groups_that_have_series() {
+    Cluster::with(|cluster| {
+        // The groups 1 to 4 are demoted for as many seconds, and 5 for good. The group 0 is removed.
+        for group in 0..6 {
+            cluster.create(group, voters(group));
+        }
+        for second in 0..12 {
+            cluster.pin(
+                (0..5)
+                    .filter(|group| !(3..3 + group).contains(&second))
+                    .chain((second < 3).then_some(5)),
+            );
+            if second == 5 {
+                (1..=3).for_each(|id| cluster.unregister((0, id)));
+            }
+            cluster.wait(1);
+            let listed = cluster.groups_in("raft_groups_promoted", "promoted");
+            assert!(listed.len() >= 3, "{listed:?}");
+            let with_series = cluster.groups_in("raft_serving_seconds_total", "group");
+            assert_eq!(listed, with_series, "after {second} s");
+        }
+    });
+}
