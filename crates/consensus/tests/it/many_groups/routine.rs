@@ -303,11 +303,8 @@ fn each_snapshot_lists_exactly_the_groups_that_have_series() {
             cluster.create(group, voters(group));
         }
         for second in 0..12 {
-            cluster.pin(
-                (0..5)
-                    .filter(|group| !(3..3 + group).contains(&second))
-                    .chain((second < 3).then_some(5)),
-            );
+            let demoted_for = |group| if group == 5 { 12 } else { group };
+            cluster.pin((0..6).filter(|group| !(3..3 + demoted_for(*group)).contains(&second)));
             if second == 5 {
                 (1..=3).for_each(|id| cluster.unregister((0, id)));
             }
