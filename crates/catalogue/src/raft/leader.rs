@@ -3,6 +3,7 @@
 
 use super::counts::{INTERRUPTED, PARTIAL};
 use super::queries::{LIMITS, UNLESS_LEARNER};
+use crate::labels::ALERT_LABELS;
 use crate::quantile_query;
 use crate::served::node_labels;
 use crate::thresholds::{FAILED_SHARE, LEADER_CHANGES, PAUSED_SHARE};
@@ -37,14 +38,18 @@ impl RecordsLeadership for Series {
 /// leaders' series were visible throughout. So most voters must have been visible before the minute
 /// and early in it. Where groups share their series, all voters must have exported this group's
 /// own.
+///
+/// Voters that have died are not visible either, so that majority is needed only to begin the
+/// alert. It would otherwise resolve in the middle of their outage.
 fn rarely_served() -> String {
     let nodes = format!("without ({})", node_labels());
     format!(
         "sum {nodes} (rate(raft_serving_seconds_total[1m])) < 0.5 \
-         and 2 * count {nodes} (raft_member offset 1m == 1 and last_over_time(raft_member[20s] offset 40s) \
+         and (2 * count {nodes} (raft_member offset 1m == 1 and last_over_time(raft_member[20s] offset 40s) \
          {UNLESS_LEARNER}) \
-         > max {nodes} (max_over_time(raft_cluster_size[1m]) > 0) unless last_over_time({PARTIAL}[1m]) \
-         or {INTERRUPTED}"
+         > max {nodes} (max_over_time(raft_cluster_size[1m]) > 0) \
+         or max without ({ALERT_LABELS}) (ALERTS{{alertname=\"RaftOftenUnavailable\", alertstate=\"firing\"}})) \
+         unless last_over_time({PARTIAL}[1m]) or {INTERRUPTED}"
     )
 }
 

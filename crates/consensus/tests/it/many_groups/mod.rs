@@ -13,6 +13,7 @@ mod learners;
 mod loss;
 mod routine;
 mod run;
+mod survivor;
 
 use fault::GroupFault::{self, Failing, Late, Leaderless, Stuck};
 use fault::NodeFault::{self, CutOff, Dead, Deaf, HungDisk, Mute, OneWayLink, SlowDisk, ThreeDead};

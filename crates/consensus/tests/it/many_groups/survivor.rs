@@ -1,0 +1,58 @@
+//! A leader whose followers are dead. If it is silenced, only the alert about its group can page.
+
+use std::ops::Range;
+use tachometer::catalogue;
+use tachometer::query::STALE;
+use tachometer::rules::{AlertState, RuleFile, RuleSettings, Rules};
+use test_support::promql::memory::MemorySource;
+
+const SECONDS: i64 = 500;
+const INTERVAL: usize = 5;
+/// The seconds in which the followers have no series.
+const ABSENCE: Range<i64> = 100..400;
+
+/// Returns the seconds at which `RaftOftenUnavailable` fires, if the leader does not serve during the `outage`.
+fn pages(outage: Range<i64>) -> Vec<i64> {
+    let seconds = Vec::from_iter((0..SECONDS).step_by(INTERVAL));
+    let samples = |value: &dyn Fn(i64) -> f64| {
+        Vec::from_iter(seconds.iter().map(|&second| (second * 1_000, value(second))))
+    };
+    let time_served = |second| (0..second).filter(|it| !outage.contains(it)).count() as f64;
+    let in_sync = |second| if outage.contains(&second) { 1.0 } else { 3.0 };
+    let mut source = MemorySource(Vec::new());
+    for (name, on_leader, on_follower) in [
+        ("raft_serving_seconds_total", samples(&time_served), 0.0),
+        ("raft_member", samples(&|_| 1.0), 1.0),
+        ("raft_current_term", samples(&|_| 1.0), 1.0),
+        ("raft_cluster_size", samples(&|_| 3.0), 3.0),
+        ("raft_isr_size", samples(&in_sync), 0.0),
+    ] {
+        let labels = |instance| [("__name__", name), ("instance", instance)];
+        let follower = samples(&|it| if ABSENCE.contains(&it) { STALE } else { on_follower });
+        source = source.with(&labels("n1"), &on_leader);
+        source = source.with(&labels("n2"), &follower).with(&labels("n3"), &follower);
+    }
+
+    let file = RuleFile::of_bundles("raft.yml", &catalogue::declarations()[..4]).unwrap();
+    let mut rules = Rules::new([file], RuleSettings::default());
+    let mut pages = Vec::new();
+    for second in seconds {
+        assert_eq!(rules.evaluate(second * 1_000, &source).failures, 0);
+        let mut firing = rules.alerts().filter(|it| it.2.state == AlertState::Firing);
+        if firing.any(|(_, name, _)| name == "RaftOftenUnavailable") {
+            pages.push(second);
+        }
+    }
+    pages
+}
+
+#[test]
+fn the_page_about_the_group_lasts_until_half_of_a_minute_is_served_again() {
+    let expected = (ABSENCE.start + 30..=ABSENCE.end + 35).step_by(INTERVAL);
+    assert_eq!(pages(ABSENCE), Vec::from_iter(expected));
+}
+
+#[test]
+fn followers_that_only_cannot_be_scraped_do_not_page() {
+    assert_eq!(pages(0..0), [0; 0]);
+}
