@@ -40,7 +40,8 @@ impl RecordsLeadership for Series {
 /// own.
 ///
 /// Voters that have died are not visible either, so that majority is needed only to begin the
-/// alert. It would otherwise resolve in the middle of their outage.
+/// alert. It would otherwise resolve in the middle of their outage. The sample of `ALERTS` must be
+/// recent, because a Prometheus that stops does not end that series.
 fn rarely_served() -> String {
     let nodes = format!("without ({})", node_labels());
     format!(
@@ -48,7 +49,8 @@ fn rarely_served() -> String {
          and (2 * count {nodes} (raft_member offset 1m == 1 and last_over_time(raft_member[20s] offset 40s) \
          {UNLESS_LEARNER}) \
          > max {nodes} (max_over_time(raft_cluster_size[1m]) > 0) \
-         or max without ({ALERT_LABELS}) (ALERTS{{alertname=\"RaftOftenUnavailable\", alertstate=\"firing\"}})) \
+         or max {nodes} (raft_member) == 1 \
+         and ignoring ({ALERT_LABELS}) last_over_time(ALERTS{{alertname=\"RaftOftenUnavailable\"}}[20s])) \
          unless last_over_time({PARTIAL}[1m]) or {INTERRUPTED}"
     )
 }

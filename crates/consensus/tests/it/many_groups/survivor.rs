@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 use tachometer::catalogue;
-use tachometer::query::STALE;
+use tachometer::query::{Answer, STALE, Settings};
 use tachometer::rules::{AlertState, RuleFile, RuleSettings, Rules};
 use test_support::promql::memory::MemorySource;
 
@@ -11,9 +11,8 @@ const INTERVAL: usize = 5;
 /// The seconds in which the followers have no series.
 const ABSENCE: Range<i64> = 100..400;
 
-/// Returns the seconds at which `RaftOftenUnavailable` fires, if the leader does not serve during the `outage`.
-fn pages(outage: Range<i64>) -> Vec<i64> {
-    let seconds = Vec::from_iter((0..SECONDS).step_by(INTERVAL));
+/// Returns the samples at `seconds` of three voters, whose leader does not serve during the `outage`.
+fn voters(seconds: &[i64], outage: Range<i64>) -> MemorySource {
     let samples = |value: &dyn Fn(i64) -> f64| {
         Vec::from_iter(seconds.iter().map(|&second| (second * 1_000, value(second))))
     };
@@ -27,14 +26,24 @@ fn pages(outage: Range<i64>) -> Vec<i64> {
         ("raft_cluster_size", samples(&|_| 3.0), 3.0),
         ("raft_isr_size", samples(&in_sync), 0.0),
     ] {
-        let labels = |instance| [("__name__", name), ("instance", instance)];
+        // The alert replaces the label `component` with its own.
+        let labels = |instance| [("__name__", name), ("instance", instance), ("component", "db")];
         let follower = samples(&|it| if ABSENCE.contains(&it) { STALE } else { on_follower });
         source = source.with(&labels("n1"), &on_leader);
         source = source.with(&labels("n2"), &follower).with(&labels("n3"), &follower);
     }
+    source
+}
 
-    let file = RuleFile::of_bundles("raft.yml", &catalogue::declarations()[..4]).unwrap();
-    let mut rules = Rules::new([file], RuleSettings::default());
+fn rule_file() -> RuleFile {
+    RuleFile::of_bundles("raft.yml", &catalogue::declarations()[..4]).unwrap()
+}
+
+/// Returns the seconds at which `RaftOftenUnavailable` fires.
+fn pages(outage: Range<i64>) -> Vec<i64> {
+    let seconds = Vec::from_iter((0..SECONDS).step_by(INTERVAL));
+    let source = voters(&seconds, outage);
+    let mut rules = Rules::new([rule_file()], RuleSettings::default());
     let mut pages = Vec::new();
     for second in seconds {
         assert_eq!(rules.evaluate(second * 1_000, &source).failures, 0);
@@ -55,4 +64,21 @@ fn the_page_about_the_group_lasts_until_half_of_a_minute_is_served_again() {
 #[test]
 fn followers_that_only_cannot_be_scraped_do_not_page() {
     assert_eq!(pages(0..0), [0; 0]);
+}
+
+/// Prometheus leaves `ALERTS` without an end when it stops, and its first rates after a restart are too low.
+#[test]
+fn a_page_from_before_a_restart_of_prometheus_does_not_begin_another() {
+    let file = rule_file();
+    let mut rules = file.groups().iter().flat_map(|group| group.rules());
+    let query = rules.find(|rule| rule.name() == "raft:rarely_served:ratio1m").unwrap().query();
+    let is_rarely_served = |fired_at: i64| {
+        let alert = [("__name__", "ALERTS"), ("alertname", "RaftOftenUnavailable")];
+        let source = voters(&[430, 495, 500], 0..0).with(&alert, &[(fired_at * 1_000, 1.0)]);
+        match query.instant(&source, 500_000, &Settings::default()).unwrap() {
+            Answer::Vector(samples) => !samples.is_empty(),
+            other => panic!("{other:?}"),
+        }
+    };
+    assert_eq!([430, 495].map(is_rarely_served), [false, true]);
 }
