@@ -12,7 +12,7 @@
 //! and whose peers in its last sample have not been seen since. That does not match nodes that are
 //! replaced in turn, that hand their groups over, or that share no group.
 
-use super::queries::UNLESS_LEARNER;
+use super::queries::unless_learner;
 use crate::served::node_labels;
 use tachometer_engine::declare::{Bundle, Series};
 use tachometer_support::late::{MEMORY_SECONDS, RESTART_HOURS};
@@ -81,9 +81,10 @@ impl RecordsCounts for Series {
         );
         // Each voter counts as 1 and any other replica as 0, so that a group without a promoted
         // voter has a sum too.
+        let unless_learner = unless_learner("");
         let partial = format!(
             "group without ({nodes}) ({PROMOTED} unless {PROMOTED} offset 5s or {DEMOTED}) \
-             or sum without ({nodes}) ({PROMOTED} unless raft_member == 0 {UNLESS_LEARNER} or 0 * {PROMOTED}) \
+             or sum without ({nodes}) ({PROMOTED} unless raft_member == 0 {unless_learner} or 0 * {PROMOTED}) \
              < max without ({nodes}) (raft_cluster_size)"
         );
         // A replica that was demoted and promoted again counted the time between in the shared

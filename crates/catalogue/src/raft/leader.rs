@@ -2,7 +2,7 @@
 //! rules.
 
 use super::counts::{INTERRUPTED, PARTIAL};
-use super::queries::{LIMITS, UNLESS_LEARNER};
+use super::queries::{LIMITS, unless_learner};
 use crate::labels::ALERT_LABELS;
 use crate::quantile_query;
 use crate::served::node_labels;
@@ -43,11 +43,12 @@ impl RecordsLeadership for Series {
 /// alert. It would otherwise resolve in the middle of their outage. The sample of `ALERTS` must be
 /// recent, because a Prometheus that stops does not end that series.
 fn rarely_served() -> String {
+    let unless_learner = unless_learner(" offset 1m");
     let nodes = format!("without ({})", node_labels());
     format!(
         "sum {nodes} (rate(raft_serving_seconds_total[1m])) < 0.5 \
          and (2 * count {nodes} (raft_member offset 1m == 1 and last_over_time(raft_member[20s] offset 40s) \
-         {UNLESS_LEARNER}) \
+         {unless_learner}) \
          > max {nodes} (max_over_time(raft_cluster_size[1m]) > 0) \
          or max {nodes} (raft_member) == 1 \
          and ignoring ({ALERT_LABELS}) last_over_time(ALERTS{{alertname=\"RaftOftenUnavailable\"}}[20s])) \

@@ -79,10 +79,14 @@ pub(super) fn reads_failing() -> String {
 pub(super) const FOLLOWER_SILENCE: &str = "(raft_follower_silence_seconds and raft_follower_last_heartbeat_timestamp_seconds > 0 \
      or timestamp(raft_follower_last_heartbeat_timestamp_seconds) - (raft_follower_last_heartbeat_timestamp_seconds > 0))";
 
-/// PromQL that removes the learners from the series of replicas before it. `raft_member` is 1 for
-/// them too, and only a node's own `raft_node_state` has the labels of its `raft_node_info`.
-pub(super) const UNLESS_LEARNER: &str =
-    "unless ignoring (node, exported_node) (raft_node_state == 4 and raft_node_info)";
+/// Returns PromQL that removes the learners from the series of replicas before it, whose selector
+/// ends in `offset`. `raft_member` is 1 for them too, and only a node's own `raft_node_state` has
+/// the labels of its `raft_node_info`.
+pub(super) fn unless_learner(offset: &str) -> String {
+    format!(
+        "unless ignoring (node, exported_node) (raft_node_state{offset} == 4 and raft_node_info{offset})"
+    )
+}
 
 /// Returns PromQL for the nodes without a log, in a group that has no members. The group is skipped
 /// while one of its nodes may still be replaying its log: such a node has NaN for its term, or does

@@ -1,11 +1,10 @@
 //! A leader whose own series end and begin again, because it is demoted or a scrape fails.
 
+use super::unavailable::{firing_seconds, rule_file};
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Duration;
-use tachometer::catalogue;
 use tachometer::query::STALE;
-use tachometer::rules::{AlertState, RuleFile, RuleSettings, Rules};
 use test_support::promql::memory::MemorySource;
 
 const SECONDS: i64 = 210;
@@ -44,18 +43,8 @@ fn pages(interval: usize, gap: Range<i64>, serves: fn(i64) -> bool) -> BTreeSet<
         source = source.with(&labels("n1"), &on_leader).with(&labels("n2"), &constant(on_follower));
     }
 
-    let file = RuleFile::of_bundles("raft.yml", &catalogue::declarations()[..4]).unwrap();
-    let file = file.sampled_every(Duration::from_secs(interval as u64));
-    let mut rules = Rules::new([file], RuleSettings::default());
-    let mut pages = BTreeSet::new();
-    for second in seconds {
-        assert_eq!(rules.evaluate(second * 1_000, &source).failures, 0);
-        let mut firing = rules.alerts().filter(|it| it.2.state == AlertState::Firing);
-        if firing.any(|(_, name, _)| name == "RaftOftenUnavailable") {
-            pages.insert(second);
-        }
-    }
-    pages
+    let file = rule_file().sampled_every(Duration::from_secs(interval as u64));
+    BTreeSet::from_iter(firing_seconds(file, &seconds, &source))
 }
 
 #[test]

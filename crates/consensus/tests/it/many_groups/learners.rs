@@ -1,8 +1,8 @@
 //! Only voters can lead, so only their series show whether a group is served.
 
-use tachometer::catalogue;
+use super::unavailable::{firing_seconds, rule_file};
 use tachometer::catalogue::raft::NodeState::{self, Follower, Learner};
-use tachometer::rules::{AlertState, RuleFile, RuleSettings, Rules};
+use tachometer::query::STALE;
 use test_support::promql::memory::MemorySource;
 
 const SECONDS: i64 = 100;
@@ -12,14 +12,21 @@ const ELECTION_AT: i64 = 80;
 /// Returns whether `RaftOftenUnavailable` fires after an election among three voters. Only the replicas with these
 /// `states` have series of the group, and none of them serves. One without a state has been removed.
 fn pages(states: &[NodeState], is_promoted: bool) -> bool {
+    pages_after_a_death(states, is_promoted, None)
+}
+
+/// Like [`pages`], but the series of the replica in the state `dying` end at the election.
+fn pages_after_a_death(states: &[NodeState], is_promoted: bool, dying: Option<NodeState>) -> bool {
     let seconds = Vec::from_iter((0..SECONDS).step_by(INTERVAL));
     let samples = |before: f64, after: f64| {
         let value = |second| if second < ELECTION_AT { before } else { after };
         Vec::from_iter(seconds.iter().map(|&second| (second * 1_000, value(second))))
     };
-    let constant = |value: f64| samples(value, value);
     let mut source = MemorySource(Vec::new());
     for (state, id) in states.iter().zip(["1", "2", "3", "4"]) {
+        let samples =
+            |before, after| samples(before, if dying == Some(*state) { STALE } else { after });
+        let constant = |value: f64| samples(value, value);
         let own = |name| vec![("__name__", name), ("instance", id), ("group", "example")];
         let about = |name, node| [own(name), vec![("node", node)]].concat();
         source = source
@@ -38,16 +45,7 @@ fn pages(states: &[NodeState], is_promoted: bool) -> bool {
         }
     }
 
-    let file = RuleFile::of_bundles("raft.yml", &catalogue::declarations()[..4]).unwrap();
-    let mut rules = Rules::new([file], RuleSettings::default());
-    for second in seconds {
-        assert_eq!(rules.evaluate(second * 1_000, &source).failures, 0);
-        let mut firing = rules.alerts().filter(|it| it.2.state == AlertState::Firing);
-        if firing.any(|(_, name, _)| name == "RaftOftenUnavailable") {
-            return true;
-        }
-    }
-    false
+    !firing_seconds(rule_file(), &seconds, &source).is_empty()
 }
 
 #[test]
@@ -65,4 +63,5 @@ fn a_removed_replica_does_not_stand_for_a_voter_that_shares_its_series() {
 fn a_learner_does_not_complete_a_visible_majority() {
     assert!(pages(&[Follower, Follower, Learner], false));
     assert!(!pages(&[Follower, Learner], false));
+    assert!(!pages_after_a_death(&[Follower, Learner], false, Some(Learner)));
 }

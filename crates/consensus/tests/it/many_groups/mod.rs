@@ -14,6 +14,7 @@ mod loss;
 mod routine;
 mod run;
 mod survivor;
+mod unavailable;
 
 use fault::GroupFault::{self, Failing, Late, Leaderless, Stuck};
 use fault::NodeFault::{self, CutOff, Dead, Deaf, HungDisk, Mute, OneWayLink, SlowDisk, ThreeDead};

@@ -1,9 +1,8 @@
 //! A leader whose followers are dead. If it is silenced, only the alert about its group can page.
 
+use super::unavailable::{firing_seconds, rule_file};
 use std::ops::Range;
-use tachometer::catalogue;
 use tachometer::query::{Answer, STALE, Settings};
-use tachometer::rules::{AlertState, RuleFile, RuleSettings, Rules};
 use test_support::promql::memory::MemorySource;
 
 const SECONDS: i64 = 500;
@@ -35,24 +34,10 @@ fn voters(seconds: &[i64], outage: Range<i64>) -> MemorySource {
     source
 }
 
-fn rule_file() -> RuleFile {
-    RuleFile::of_bundles("raft.yml", &catalogue::declarations()[..4]).unwrap()
-}
-
 /// Returns the seconds at which `RaftOftenUnavailable` fires.
 fn pages(outage: Range<i64>) -> Vec<i64> {
     let seconds = Vec::from_iter((0..SECONDS).step_by(INTERVAL));
-    let source = voters(&seconds, outage);
-    let mut rules = Rules::new([rule_file()], RuleSettings::default());
-    let mut pages = Vec::new();
-    for second in seconds {
-        assert_eq!(rules.evaluate(second * 1_000, &source).failures, 0);
-        let mut firing = rules.alerts().filter(|it| it.2.state == AlertState::Firing);
-        if firing.any(|(_, name, _)| name == "RaftOftenUnavailable") {
-            pages.push(second);
-        }
-    }
-    pages
+    firing_seconds(rule_file(), &seconds, &voters(&seconds, outage))
 }
 
 #[test]
