@@ -9,7 +9,9 @@ use crate::served::node_labels;
 use crate::thresholds::{FAILED_SHARE, LEADER_CHANGES, PAUSED_SHARE};
 use tachometer_engine::declare::Series;
 
-/// The share of the last minute in which a leader served, if it is low.
+/// The share of the last minute in which a visible leader served, if it is low.
+const VISIBLY_SERVED: &str = "raft:visibly_served:ratio1m";
+/// The share [`VISIBLY_SERVED`], if it is also that of the whole group.
 const RARELY_SERVED: &str = "raft:rarely_served:ratio1m";
 /// The number of leader changes in the last minute, if they are many and still going on.
 const CHANGES: &str = "raft:ongoing_leader_changes:increase1m";
@@ -27,17 +29,26 @@ pub(super) trait RecordsLeadership {
 
 impl RecordsLeadership for Series {
     fn records_leadership(self) -> Series {
-        self.step(RARELY_SERVED, rarely_served())
+        self.step(VISIBLY_SERVED, visibly_served())
+            .step(RARELY_SERVED, rarely_served())
             .step(CHANGES, ongoing_changes())
             .step(CHANGES_WITH_SLOW_WRITES, changes_with_slow_writes())
             .step(CHANGES_WITH_GAPS, changes_with_gaps())
     }
 }
 
+/// Returns the expression of [`VISIBLY_SERVED`]. Where groups share their series, all voters must
+/// have exported this group's own.
+fn visibly_served() -> String {
+    format!(
+        "sum without ({}) (rate(raft_serving_seconds_total[1m])) < 0.5 unless last_over_time({PARTIAL}[1m])",
+        node_labels()
+    )
+}
+
 /// Returns the expression of [`RARELY_SERVED`]. The time served is known in full only if the
 /// leaders' series were visible throughout. So most voters must have been visible before the minute
-/// and early in it. Where groups share their series, all voters must have exported this group's
-/// own.
+/// and early in it.
 ///
 /// Voters that have died are not visible either, so that majority is needed only to begin the
 /// alert. It would otherwise resolve in the middle of their outage. The sample of `ALERTS` must be
@@ -46,13 +57,13 @@ fn rarely_served() -> String {
     let unless_learner = unless_learner(" offset 1m");
     let nodes = format!("without ({})", node_labels());
     format!(
-        "sum {nodes} (rate(raft_serving_seconds_total[1m])) < 0.5 \
-         and (2 * count {nodes} (raft_member offset 1m == 1 and last_over_time(raft_member[20s] offset 40s) \
+        "{VISIBLY_SERVED} \
+         and 2 * count {nodes} (raft_member offset 1m == 1 and last_over_time(raft_member[20s] offset 40s) \
          {unless_learner}) \
          > max {nodes} (max_over_time(raft_cluster_size[1m]) > 0) \
-         or max {nodes} (raft_member) == 1 \
-         and ignoring ({ALERT_LABELS}) last_over_time(ALERTS{{alertname=\"RaftOftenUnavailable\"}}[20s])) \
-         unless last_over_time({PARTIAL}[1m]) or {INTERRUPTED}"
+         or {VISIBLY_SERVED} \
+         and ignoring ({ALERT_LABELS}) last_over_time(ALERTS{{alertname=\"RaftOftenUnavailable\"}}[20s]) \
+         or {INTERRUPTED}"
     )
 }
 

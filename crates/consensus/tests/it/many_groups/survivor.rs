@@ -59,7 +59,9 @@ fn a_page_from_before_a_restart_of_prometheus_does_not_begin_another() {
     let query = rules.find(|rule| rule.name() == "raft:rarely_served:ratio1m").unwrap().query();
     let is_rarely_served = |fired_at: i64| {
         let alert = [("__name__", "ALERTS"), ("alertname", "RaftOftenUnavailable")];
-        let source = voters(&[430, 495, 500], 0..0).with(&alert, &[(fired_at * 1_000, 1.0)]);
+        let source = voters(&[430, 495, 500], 0..0)
+            .with(&[("__name__", "raft:visibly_served:ratio1m")], &[(500_000, 0.1)])
+            .with(&alert, &[(fired_at * 1_000, 1.0)]);
         match query.instant(&source, 500_000, &Settings::default()).unwrap() {
             Answer::Vector(samples) => !samples.is_empty(),
             other => panic!("{other:?}"),
