@@ -8,8 +8,9 @@ pub use tachometer_kernel::{process_time as cpu_time, thread_time};
 /// The environment variable that is set in the child process of [`run_isolated`]. It has no
 /// `TACHOMETER_` prefix, because tachometer reads such variables as configuration settings.
 const CHILD_VARIABLE: &str = "TEST_SUPPORT_CHILD";
-/// A child process that runs longer than this counts as hung.
-const TIMEOUT: Duration = Duration::from_secs(240);
+/// A child process that runs longer than this counts as hung. Some compute for minutes, and may get
+/// only a fraction of a CPU beside other tests and builds.
+const TIMEOUT: Duration = Duration::from_secs(20 * 60);
 
 /// Returns a command that runs the calling test, and no other, in a new process.
 pub fn current_test_command() -> Command {
