@@ -79,9 +79,9 @@ impl RecordsCounts for Series {
              unless ignoring (condition, member) raft_groups{{condition=\"stopped\"}} > 0) \
              unless (raft_isr_size > 0 and raft_quorum_absent_seconds == 0)"
         );
+        let unless_learner = unless_learner("");
         // Each voter counts as 1 and any other replica as 0, so that a group without a promoted
         // voter has a sum too.
-        let unless_learner = unless_learner("");
         let partial = format!(
             "group without ({nodes}) ({PROMOTED} unless {PROMOTED} offset 5s or {DEMOTED}) \
              or sum without ({nodes}) ({PROMOTED} unless raft_member == 0 {unless_learner} or 0 * {PROMOTED}) \
