@@ -56,12 +56,12 @@ fn match_names<'a>(
         if let Some(index) = new.index_of(&metric.name) {
             pairs.push((metric, &new.metrics[index]));
             is_kept[index] = true;
-        } else if !has_created(new, &metric.name) {
+        } else if !has_created_lines_for(new, metric, old) {
             unmatched.gone.push(metric);
         }
     }
     for (metric, is_kept) in new.metrics.iter().zip(is_kept) {
-        if !is_kept && !has_created(old, &metric.name) {
+        if !is_kept && !has_created_lines_for(old, metric, new) {
             unmatched.new.push(metric);
         }
     }
@@ -144,12 +144,29 @@ fn written_as(kind: SampleKind, name: &str, format: PageFormat) -> SampleKind {
     }
 }
 
-/// Whether `name` is that of `_created` lines in `scrape`. In the text format, some libraries write
-/// those as a gauge.
-fn has_created(scrape: &Inventory<'_>, name: &str) -> bool {
-    let Some(stem) = name.strip_suffix("_created") else { return false };
-    let has_lines = |name: &str| scrape.get(name).is_some_and(|it| it.created_lines > 0);
-    has_lines(stem) || has_lines(&format!("{stem}_total"))
+/// Returns the metric of `scrape` whose `_created` lines `metric` stands for. In the text format, some
+/// libraries write those as a gauge, with the labels of that metric.
+fn owner_of_created<'a>(scrape: &'a Inventory<'a>, metric: &Metric<'_>) -> Option<&'a Metric<'a>> {
+    let stem = metric.name.strip_suffix("_created")?;
+    if !matches!(metric.kind, SampleKind::Gauge | SampleKind::Unknown) {
+        return None;
+    }
+    let owners = [scrape.get(&[stem, "_total"].concat()), scrape.get(stem)];
+    owners.into_iter().flatten().find(|owner| {
+        let has =
+            |labels| owner.series.binary_search_by(|it| it.labels.as_ref().cmp(labels)).is_ok();
+        metric.series.iter().all(|series| has(series.labels.as_ref()))
+    })
+}
+
+/// Whether `other` has `_created` lines in place of `metric`, which is from `scrape`.
+fn has_created_lines_for(
+    other: &Inventory<'_>,
+    metric: &Metric<'_>,
+    scrape: &Inventory<'_>,
+) -> bool {
+    let owner = owner_of_created(scrape, metric).and_then(|owner| other.get(&owner.name));
+    owner.is_some_and(|owner| owner.created_lines > 0)
 }
 
 /// Adds one line for all metrics that gain `_created` lines, and one for all that lose them.
@@ -163,7 +180,9 @@ fn compare_created_lines(
         let stem = metric.name.strip_suffix("_total").unwrap_or(&metric.name);
         metric.created_lines == 0
             && !metric.series.is_empty()
-            && scrape.get(&[stem, "_created"].concat()).is_none()
+            && scrape
+                .get(&[stem, "_created"].concat())
+                .is_none_or(|it| owner_of_created(scrape, it).is_none())
     };
     let (mut gained, mut lost) = (Vec::new(), Vec::new());
     for &(before, after) in pairs {

@@ -217,6 +217,21 @@ fn open_metrics_is_compared_by_the_names_of_its_samples() {
 }
 
 #[test]
+fn a_metric_that_is_only_named_like_created_lines_is_compared() {
+    let created = "# TYPE a counter;a_total 1;a_created 5;# EOF";
+    let lines = "_created lines of 1 metric, such as a_total";
+    let cost = "Prometheus stores each as a series; `created = false` omits them";
+    let (gained, lost) =
+        (format!("new {lines}: {cost}"), format!("note {lines}: the new scrape's format has none"));
+    for (kind, labels) in [("counter", ""), ("gauge", "{kind=\"web\"}")] {
+        let text =
+            format!("# TYPE a_total counter;a_total 1;# TYPE a_created {kind};a_created{labels} 5");
+        assert_lines(&text, created, &[&gained, &format!("gone a_created: {kind} with 1 series")]);
+        assert_lines(created, &text, &[&format!("new a_created: {kind} with 1 series"), &lost]);
+    }
+}
+
+#[test]
 fn the_format_explains_a_lost_type_only_for_the_name_that_it_has_there() {
     let [plain, suffixed] = ["a", "a_total"].map(|name| format!("# TYPE {name} counter;{name} 1"));
     assert_lines(&suffixed, "a 1;# EOF", &["changed a_total: probably renamed to a"]);
