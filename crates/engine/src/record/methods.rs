@@ -484,7 +484,7 @@ macro_rules! float_histogram_methods {
         /// Records a duration in seconds. Timers record in the same way.
         #[inline]
         pub fn record_duration($($by)? self, duration: Duration) {
-            self.record(duration.as_secs_f64());
+            self.record($crate::record::float::cells::seconds_of(duration));
         }
 
         duration_methods!([$($by)?] $($timers)*);

@@ -3,7 +3,7 @@
 
 use super::counter::{add_slowly, advance};
 use super::current_trace::TraceIds;
-use super::float::cells::{ExactBuckets, Observation, TracedObservation};
+use super::float::cells::{ExactBuckets, Observation, TracedObservation, seconds_of};
 use super::gauge::change_slowly;
 use super::histogram::record_slowly;
 use super::owned::OwnedSeries;
@@ -177,7 +177,7 @@ pub(crate) trait Record: Sized {
     #[inline]
     fn record_traced_duration(self, duration: Duration, ids: TraceIds) {
         let Storage::Hdr(scale) = self.storage() else {
-            return self.observe_traced(duration.as_secs_f64(), ids);
+            return self.observe_traced(seconds_of(duration), ids);
         };
         let traced = TracedValue::new(scale.value(duration), ids.0, ids.1);
         self.update(move |slot| Update::Traced { slot: scale.slot(slot), traced });

@@ -8,7 +8,7 @@ use tachometer::{
     SummarySettings, TextEncoder, Unit, Unregister as _,
 };
 use tachometer_engine::columns::SnapshotExt as _;
-use test_support::{manual_engine, manual_engine_with_clock};
+use test_support::{manual_engine, manual_engine_with_clock, render_text};
 
 /// Takes a snapshot, and asserts that its text format contains each of `lines`.
 #[track_caller]
@@ -49,6 +49,32 @@ fn a_float_histogram_counts_exactly_at_its_bounds() {
     assert_eq!((wait.count(), wait.sum()), (2, 1.0 + 1.002));
     let lines = ["# TYPE wait histogram", r#"wait_bucket{le="1.0"} 1"#, "wait_sum 2.002"];
     assert_exports(&manual_engine(&registry), &lines);
+}
+
+#[test]
+fn a_duration_that_equals_a_bound_is_counted_at_that_bound() {
+    let clock = ManualClock::at(Duration::ZERO);
+    for millis in (1..10_000).step_by(67) {
+        let registry = Registry::new();
+        let bound: f64 = format!("{millis}e-3").parse().unwrap();
+        let bounds = [bound.next_down(), bound];
+        let duration = Duration::from_millis(millis);
+        let timing = registry.metric("timing_seconds", "Time.");
+        let timing = timing.buckets(Buckets::Fixed(Vec::leak(bounds.into()))).timing().unwrap();
+        timing.record(duration);
+        timing.record_n(duration, 2);
+        timing.record_all(&[duration]);
+        timing.record_with_exemplar(duration, [1; 16], [1; 8]);
+        clock.drive_timers(|| timing.time(|| clock.advance(duration)));
+        let floats = registry.metric("floats_seconds", "Time.").float_histogram(&bounds).unwrap();
+        floats.record_duration(duration);
+        floats.record_n(bound, 5);
+
+        let text = render_text(&manual_engine(&registry));
+        let buckets = text.lines().filter(|line| line.contains("_bucket{"));
+        let counts = Vec::from_iter(buckets.map(|line| line.rsplit_once(' ').unwrap().1));
+        assert_eq!(counts, ["0", "6", "6"].repeat(2), "{text}");
+    }
 }
 
 #[test]

@@ -90,14 +90,11 @@ impl Observation {
     /// Records `duration` in seconds.
     #[inline(always)]
     pub(crate) fn of_duration(buckets: &'static ExactBuckets, duration: Duration, n: u64) -> Self {
+        if let Some(nanos) = whole_nanos(duration) {
+            return Observation::of_nanos(buckets, nanos, n);
+        }
         let value = duration.as_secs_f64();
-        // The HDR histogram normally stores nanoseconds, which need no rounding.
-        let rounded = if buckets.scale == NANOS_PER_SECOND && duration.as_secs() <= u32::MAX.into()
-        {
-            Some(duration.as_nanos() as u64)
-        } else {
-            round_slowly(value * buckets.scale)
-        };
+        let rounded = round_slowly(value * buckets.scale);
         Observation { buckets, value, estimate: value, rounded, n }
     }
 
@@ -308,6 +305,22 @@ fn round_slowly(exact: f64) -> Option<u64> {
     round(exact)
 }
 
+/// Converts `duration` to seconds as [`Observation::of_duration`] does. `as_secs_f64` rounds twice,
+/// which puts 1,140 ms above the bound 1.14.
+#[inline(always)]
+pub(crate) fn seconds_of(duration: Duration) -> f64 {
+    match whole_nanos(duration) {
+        Some(nanos) => nanos as i64 as f64 / NANOS_PER_SECOND,
+        None => duration.as_secs_f64(),
+    }
+}
+
+/// Returns the nanoseconds of `duration`, if it is short enough for them to fit in an `i64`.
+#[inline(always)]
+fn whole_nanos(duration: Duration) -> Option<u64> {
+    (duration.as_secs() <= u32::MAX.into()).then_some(duration.as_nanos() as u64)
+}
+
 /// Converts `nanos` to seconds. If this were inlined, the compiler would use its slower conversion
 /// for signed integers too.
 #[cold]
@@ -365,7 +378,7 @@ mod tests {
                     let duration = Duration::from_nanos(nanos);
                     for (observation, seconds) in [
                         (Observation::of_nanos(buckets, nanos, 1), nanos as f64 / NANOS_PER_SECOND),
-                        (Observation::of_duration(buckets, duration, 1), duration.as_secs_f64()),
+                        (Observation::of_duration(buckets, duration, 1), seconds_of(duration)),
                     ] {
                         assert_eq!(observation.value, seconds);
                         let (offset, rounded) = recorded(observation);
