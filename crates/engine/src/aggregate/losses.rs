@@ -196,11 +196,13 @@ impl FullFamilies {
 
         let last_counts = std::mem::take(&mut self.counts);
         let mut has_summary = false;
+        let mut has_gauge = false;
         for (definition, series) in snapshot.columns().layout.series() {
             if series.labels.get("overflow") != Some("true") {
                 continue;
             }
             has_summary |= definition.kind == Kind::Summary || series.is_summary_sum();
+            has_gauge |= definition.kind == Kind::Gauge && !series.is_summary_sum();
             let count = match snapshot.value(definition, series) {
                 Value::Counter(count) => count,
                 Value::Histogram(histogram) => histogram.count(),
@@ -220,11 +222,16 @@ impl FullFamilies {
             self.pending_searches = self.pending_searches.max(1);
             // The advice must suit each of the families, and summaries refuse `expire_after`.
             let expiry = if has_summary { "" } else { ", or set `expire_after`" };
-            let description = format!(
+            let mut description = format!(
                 "new label values are merged into the series overflow=\"true\" of {names}: the \
                  family or the process has reached its limit of series, or a value is too long; \
                  raise the `family_limit` setting or the family's own `limit`{expiry}"
             );
+            // Unlike an up-down counter, a gauge cannot be balanced, because it may have been set.
+            if has_gauge {
+                description += "; a gauge can stay negative if `inc` goes to that series and `dec` \
+                                to its own, which `track` avoids";
+            }
             self.condition.occurred(Level::Warn, description);
         }
     }

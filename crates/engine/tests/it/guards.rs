@@ -129,6 +129,18 @@ fn a_stopwatch_with_buckets_outlasts_an_expiry_but_not_a_removal() {
 }
 
 #[test]
+fn a_full_family_of_gauges_says_that_additions_can_be_split() {
+    let stderr = isolated_stderr(|| {
+        let fixture = Fixture::new();
+        let open: FamilyOf<IntGauge, u32> = fixture.expiring("open").limit(1).family_of().unwrap();
+        (0..2).for_each(|key| open.at(key).inc());
+        fixture.engine.refresh();
+    });
+    let Some(stderr) = stderr else { return };
+    assert!(stderr.contains("; a gauge can stay negative"), "{stderr}");
+}
+
+#[test]
 #[cfg(unix)]
 fn a_forked_child_does_not_subtract_the_guards_of_its_parent() {
     use test_support::forked::{ChildExit, run_forked};
