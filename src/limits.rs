@@ -26,6 +26,7 @@
 //! | [`MAX_SHARDS`] live threads | Further threads record in the shared storage, and [`prepare_thread`](crate::prepare_thread) returns an error. | `tachometer_overflow_records_total` |
 //! | [`MAX_SCALARS`] and [`MAX_HISTOGRAMS`] per process, and [`SHARED_ARENA_BYTES`] for all possible buckets of its histograms | Registration returns [`Error::TooMany`](crate::Error::TooMany). New label values of a family go to its overflow series. | An error, `tachometer_overflow_series_records_total` |
 //! | 1,024 series of which one thread has owned timers, owned operations or requests open, or fewer if they collide in its table | Further ones use a reference count that threads share, which is slower but loses nothing. | The log |
+//! | 1,024 removals from a family with an expiry, while a stopwatch of a lookup runs | If the stopwatch's series has expired, it is taken to have been removed, and nothing is recorded. Since it may really have been removed, monitoring does not count as degraded. | The log |
 //! | [`BATCH_VALUES`] per [`record_all`](crate::Histogram::record_all) | The remaining values may appear in a later snapshot. | – |
 //! | The system has no memory for a histogram's buckets | The observation is lost. | `tachometer_lost_records_total` |
 //! | [`DEFAULT_FAMILY_LIMIT`] series per family | Further label sets share the series `overflow="true"`. | `tachometer_overflow_series_records_total` |

@@ -260,7 +260,7 @@ impl OwnedTimer {
 /// the timer creates it again.
 ///
 /// A family keeps a record of only its latest removals. If 1,024 or more of its series are removed
-/// while the timer runs, an expired series is therefore treated as removed.
+/// while the timer runs, an expired series is therefore treated as removed, with a warning.
 #[derive(Debug)]
 #[must_use = "a timer that is dropped immediately measures nothing"]
 pub struct LookupTimer<'a, const N: usize>(Running<Lookup<'a, Histogram, N>>);

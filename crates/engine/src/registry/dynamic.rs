@@ -94,6 +94,8 @@ pub(crate) struct DynamicFamily {
     has_logged_shared_text: AtomicBool,
     /// Whether it was logged that a series cannot expire, because another family has it too.
     has_logged_shared_series: AtomicBool,
+    /// Whether it was logged that a timer has outlasted the record of `removals`.
+    has_logged_forgotten_removals: AtomicBool,
     members: Mutex<MemberList>,
     /// Receives the updates of label values that cannot become members, or all updates if the
     /// family was rejected.

@@ -73,7 +73,8 @@ impl SeriesTable {
                 && family.get(&access, hash, values).is_none()
                 && !family.may_create(reservation, hash)
             {
-                return;
+                drop(access);
+                return family.log_forgotten_removals(reservation);
             }
             if let Some(place) = family.place_for_update(&access, hash, values) {
                 return change.apply_in(&access, place);

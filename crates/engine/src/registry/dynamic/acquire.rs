@@ -19,7 +19,9 @@
 
 use super::insert::{Format, Purpose};
 use super::key::Packed;
+use super::removals::RING_LEN;
 use super::{DynamicFamily, Member, MemberState, hash_of};
+use crate::logging::{Level, log_message};
 use crate::registry::SlotGuard;
 use crate::registry::allocation::Place;
 use std::sync::atomic::Ordering;
@@ -143,6 +145,27 @@ impl DynamicFamily {
     /// `false` if the application may have removed that series since the reservation.
     pub(crate) fn may_create(&self, reservation: SeriesReservation, hash: u64) -> bool {
         reservation.0.is_none_or(|removal_count| !self.removals.may_include(hash, removal_count))
+    }
+
+    /// Logs, once, if [`Self::may_create`] may have refused a series that has only expired. Call
+    /// this outside an update.
+    #[cold]
+    pub(crate) fn log_forgotten_removals(&self, reservation: SeriesReservation) {
+        // Relaxed: the flag publishes no other data.
+        if let Some(start_count) = reservation.0
+            && self.keeps_removed_hashes()
+            && self.removals.count().wrapping_sub(start_count) >= RING_LEN
+            && let Some(_busy) = Busy::begin()
+            && !self.has_logged_forgotten_removals.swap(true, Ordering::Relaxed)
+        {
+            let message = format!(
+                "a stopwatch of {:?} recorded nothing: its series is gone, and after {RING_LEN} \
+                 removals the family cannot tell whether it was removed or has expired; raise \
+                 `expire_after` above the longest duration, or time through a handle",
+                self.name()
+            );
+            log_message(Level::Warn, message);
+        }
     }
 }
 

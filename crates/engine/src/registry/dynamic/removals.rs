@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU32, AtomicU64, Ordering, fence};
 
 /// The number of removals that a family remembers. If more occur while a timer runs, the timer
 /// treats an expired series as removed.
-const RING_LEN: u32 = 1 << 10;
+pub(super) const RING_LEN: u32 = 1 << 10;
 /// The hash that stands for a removal of all members.
 pub(super) const ALL_MEMBERS: u64 = 0;
 

@@ -142,12 +142,15 @@ impl DynamicFamily {
 
     /// Records an explicit removal. Call this before removing the member from the table.
     pub(super) fn count_removal(&self, hash: u64) {
-        // The hash lets a running timer find out whether its series was removed or has expired.
-        // Only histograms with an expiry need the hash: other kinds have no timers, and without
-        // expiry a missing series can only have been removed.
-        let keeps_hash = matches!(self.definition.kind, Kind::Histogram | Kind::FloatHistogram)
-            && self.config.expire_after.is_some();
-        self.removals.push(hash, keeps_hash);
+        self.removals.push(hash, self.keeps_removed_hashes());
+    }
+
+    /// Whether a running timer needs the hashes of removed members, to find out if its series was
+    /// removed or has expired. Only histograms have timers, and without expiry a missing series can
+    /// only have been removed.
+    pub(super) fn keeps_removed_hashes(&self) -> bool {
+        matches!(self.definition.kind, Kind::Histogram | Kind::FloatHistogram)
+            && self.config.expire_after.is_some()
     }
 
     /// Removes and returns the member whose label values are `values`, without ending its series.
