@@ -578,7 +578,9 @@ impl<'a> GroupFindings<'a> {
             leader.followers.iter().filter(|(other, it)| *other != id && it.round_trip > 0.0);
         // Allow for the follower's own work: a response may wait for its log and its state machine.
         let work = self.peer(id).map_or(0.0, |it| it.appends.median + it.applies.median);
-        let usual = mean(others.map(|(_, other)| other.round_trip)).filter(|usual| {
+        // Compare over the same time. The others may have been as slow until a moment ago.
+        let others = others.map(|(_, other)| other.round_trip.max(other.usual_round_trip));
+        let usual = mean(others).filter(|usual| {
             let least = limits.noticeable.max(PEER_RATIO * usual).max(WORK_PER_ROUND_TRIP * work);
             follower.steady_round_trip > least && waits_for(leader, id, round_trip)
         });
@@ -707,6 +709,30 @@ impl<'a> GroupFindings<'a> {
         self.unattributed = Some(Finding::of_group(leader, fault));
     }
 
+    /// Returns the responding followers whose bad links may be the fault of `leader`'s own end.
+    ///
+    /// Only a good link to another node shows that this end works. A link that has only just become
+    /// good does not, because the links recover one by one after a fault of that end.
+    fn doubtful_links(&self, leader: &'a Replica) -> Vec<&'a str> {
+        let mut ids = Vec::new();
+        for (id, follower) in &leader.followers {
+            if self.link_problem(leader, id).is_none() {
+                // The median of a slow sample and a fast one is only half of the slow one.
+                let has_just_recovered = follower.was_slow
+                    && 2.0 * follower.usual_round_trip > self.evidence.limits.round_trip;
+                if !has_just_recovered {
+                    return Vec::new();
+                }
+            } else if !follower.is_silent()
+                && self.peer(id).is_some()
+                && !self.faulty.contains_key(id.as_str())
+            {
+                ids.push(id.as_str());
+            }
+        }
+        ids
+    }
+
     /// Adds the finding about a follower that `leader` has a problem with.
     fn judge_follower(&mut self, leader: &'a Replica, id: &'a str) {
         let replica = self.peer(id);
@@ -716,11 +742,9 @@ impl<'a> GroupFindings<'a> {
             self.unattributed = Some(link);
             return;
         }
-        // If all of the leader's links have a problem, suspect its own end. Only a good link to
-        // another node shows that this end works.
-        let has_problem = |id: &String| self.link_problem(leader, id).is_some();
-        if replica.is_some() && !follower.is_silent() && leader.followers.keys().all(has_problem) {
-            return self.suspect_leader(leader, &[id], false);
+        let doubtful = self.doubtful_links(leader);
+        if doubtful.contains(&id) {
+            return self.suspect_leader(leader, &doubtful, false);
         }
         let loop_silence =
             replica.and_then(|replica| replica.loop_silence).filter(|it| *it > SILENCE);

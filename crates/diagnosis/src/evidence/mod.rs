@@ -207,6 +207,8 @@ pub(crate) struct Follower {
     pub round_trip: f64,
     /// The fastest round trip of the last half minute.
     pub steady_round_trip: f64,
+    /// The median round trip of the last half minute.
+    pub usual_round_trip: f64,
     /// Whether round trips were already slow one sample ago.
     pub was_slow: bool,
     /// The share of the latest requests that failed.

@@ -627,6 +627,8 @@ impl Evidence {
         read("min_over_time(raft_follower_round_trip_seconds[30s])", |follower, value| {
             follower.steady_round_trip = value
         })?;
+        let median = "quantile_over_time(0.5, raft_follower_round_trip_seconds[30s])";
+        read(median, |follower, value| follower.usual_round_trip = value)?;
         let earlier = "max_over_time(raft_follower_round_trip_seconds[20s] offset 12s)";
         read(&format!("{earlier} > {}", limits.round_trip), |follower, _| {
             follower.was_slow = true

@@ -1,6 +1,7 @@
 //! Faults that repeat, that no component reports, or that show only beside other nodes.
 
 use super::{Fleet, MS, Node};
+use std::time::Duration;
 use tachometer::catalogue::process::StarvationMetrics;
 use tachometer::catalogue::raft::{NodeState, Outcome, Rpc, RpcError, WriteStage};
 use tachometer::rules::AlertState;
@@ -236,6 +237,83 @@ fn short_pauses_page_only_if_the_clients_of_a_leader_wait_too_long() {
         let expected = if pages { &["1 n1 paused"][..] } else { &[] };
         assert_eq!(fleet.diagnoses(), expected, "{node}, {pauses}, {writes}");
         assert_eq!(fleet.health.report().ok, !pages);
+    }
+}
+
+/// Runs a leader whose links have these round trips. A commit takes two round trips to node 3.
+fn run_with_round_trips(fleet: &Fleet, seconds: u32, millis: [u64; 2]) {
+    fleet.run(seconds, [true; 2], |nodes| {
+        for (follower, millis) in ["2", "3"].into_iter().zip(millis) {
+            nodes[0].condition.follower_round_trip.at([follower]).set(millis as f64 / 1e3);
+        }
+        let wait = 2 * millis[1];
+        write(&nodes[0], &[(WriteStage::Replication, wait)]);
+        nodes[0].raft.commit_latency.record(wait * MS);
+        nodes[0].condition.quorum_wait.at(["3"]).add(wait * MS);
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_follower_is_not_blamed_for_being_the_last_whose_link_recovers() {
+    // The round trips to node 3 end below the limit in the first case, and above it in the second.
+    for remaining in [25, 350] {
+        let fleet = Fleet::new(3);
+        run_with_round_trips(&fleet, 40, [350, 350]);
+        for second in 0..12 {
+            run_with_round_trips(&fleet, 1, [1, remaining]);
+            let is_blamed = fleet.diagnoses().iter().any(|it| it.starts_with("3 n3"));
+            assert!(!is_blamed, "{remaining} ms, {second} s: {}", fleet.sentences());
+        }
+        // A link that stays slow is the follower's.
+        run_with_round_trips(&fleet, 8, [1, remaining]);
+        assert_eq!(fleet.diagnoses(), ["3 n3 network"], "{remaining} ms");
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn the_last_link_to_recover_is_not_blamed_between_rare_samples() {
+    let fleet = Fleet::new(3);
+    let sample = |millis| {
+        fleet.clock.advance(Duration::from_secs(14));
+        run_with_round_trips(&fleet, 1, millis);
+    };
+    (0..20).for_each(|_| sample([350, 350]));
+    sample([1, 350]);
+    assert_eq!(fleet.diagnoses(), ["- - network"], "{}", fleet.sentences());
+    sample([1, 350]);
+    assert_eq!(fleet.diagnoses(), ["3 n3 network"], "{}", fleet.sentences());
+}
+
+#[test]
+#[ignore = "slow"]
+fn links_that_have_yet_to_recover_are_named_together() {
+    let fleet = Fleet::new(5);
+    fleet.nodes.iter().for_each(|node| node.raft.cluster_size.set(5.0));
+    let run = |seconds, round_trips: [f64; 4]| {
+        fleet.run(seconds, [true; 2], |nodes| {
+            for (id, time) in ["2", "3", "4", "5"].into_iter().zip(round_trips) {
+                nodes[0].raft.peer(id).last_heartbeat.set(fleet.unix_seconds());
+                nodes[0].condition.follower_round_trip.at([id]).set(time);
+            }
+        });
+    };
+    run(40, [0.35; 4]);
+    run(2, [0.001, 0.001, 0.35, 0.35]);
+    assert_eq!(fleet.diagnoses(), ["- - network"]);
+    assert!(fleet.sentences().contains("node 1 and nodes 4, 5 is"), "{}", fleet.sentences());
+}
+
+#[test]
+#[ignore = "slow"]
+fn one_slow_round_trip_to_another_follower_does_not_hide_a_slow_link() {
+    for slow in [150, 350] {
+        let fleet = Fleet::new(3);
+        run_with_round_trips(&fleet, 35, [1, slow]);
+        run_with_round_trips(&fleet, 1, [3_000, slow]);
+        run_with_round_trips(&fleet, 1, [1, slow]);
+        assert_eq!(fleet.diagnoses(), ["3 n3 network"], "{slow} ms");
     }
 }
 
