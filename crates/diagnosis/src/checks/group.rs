@@ -569,21 +569,34 @@ impl<'a> GroupFindings<'a> {
         }
     }
 
+    /// Returns the mean `round_trip` of `leader`'s other links, if its link to the follower `id` is
+    /// steadily much slower and delays its commits.
+    fn round_trip_of_faster_links(
+        &self,
+        leader: &Replica,
+        id: &str,
+        round_trip: fn(&Follower) -> f64,
+    ) -> Option<f64> {
+        let follower = leader.followers.get(id)?;
+        let others =
+            leader.followers.iter().filter(|(other, it)| *other != id && it.round_trip > 0.0);
+        let usual = mean(others.map(|(_, other)| round_trip(other)))?;
+        // Allow for the follower's own work: a response may wait for its log and its state machine.
+        let work = self.peer(id).map_or(0.0, |it| it.appends.median + it.applies.median);
+        let noticeable = self.evidence.limits.noticeable;
+        let least = noticeable.max(PEER_RATIO * usual).max(WORK_PER_ROUND_TRIP * work);
+        let is_slower = follower.steady_round_trip > least;
+        (is_slower && waits_for(leader, id, follower.round_trip)).then_some(usual)
+    }
+
     /// Returns what is wrong with the link from `leader` to the follower `id`.
     fn link_problem(&self, leader: &Replica, id: &str) -> Option<LinkProblem> {
         let follower = leader.followers.get(id)?;
         let limits = self.evidence.limits;
         let round_trip = follower.round_trip;
-        let others =
-            leader.followers.iter().filter(|(other, it)| *other != id && it.round_trip > 0.0);
-        // Allow for the follower's own work: a response may wait for its log and its state machine.
-        let work = self.peer(id).map_or(0.0, |it| it.appends.median + it.applies.median);
         // Compare over the same time. The others may have been as slow until a moment ago.
-        let others = others.map(|(_, other)| other.round_trip.max(other.usual_round_trip));
-        let usual = mean(others).filter(|usual| {
-            let least = limits.noticeable.max(PEER_RATIO * usual).max(WORK_PER_ROUND_TRIP * work);
-            follower.steady_round_trip > least && waits_for(leader, id, round_trip)
-        });
+        let usual = self
+            .round_trip_of_faster_links(leader, id, |it| it.round_trip.max(it.usual_round_trip));
         if follower.is_silent() {
             Some(LinkProblem::Silent(follower.silence))
         } else if round_trip > limits.round_trip {
@@ -712,7 +725,8 @@ impl<'a> GroupFindings<'a> {
     /// Returns the responding followers whose bad links may be the fault of `leader`'s own end.
     ///
     /// Only a good link to another node shows that this end works. A link that has only just become
-    /// good does not, because the links recover one by one after a fault of that end.
+    /// good does not, because the links recover one by one after a fault of that end. Nor does a
+    /// link that has yet to follow the others.
     fn doubtful_links(&self, leader: &'a Replica) -> Vec<&'a str> {
         let mut ids = Vec::new();
         for (id, follower) in &leader.followers {
@@ -720,7 +734,9 @@ impl<'a> GroupFindings<'a> {
                 // The median of a slow sample and a fast one is only half of the slow one.
                 let has_just_recovered = follower.was_slow
                     && 2.0 * follower.usual_round_trip > self.evidence.limits.round_trip;
-                if !has_just_recovered {
+                let is_still_slow =
+                    self.round_trip_of_faster_links(leader, id, |it| it.round_trip).is_some();
+                if !has_just_recovered && !is_still_slow {
                     return Vec::new();
                 }
             } else if !follower.is_silent()

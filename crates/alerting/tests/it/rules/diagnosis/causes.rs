@@ -273,6 +273,20 @@ fn a_follower_is_not_blamed_for_being_the_last_whose_link_recovers() {
 
 #[test]
 #[ignore = "slow"]
+fn a_follower_is_not_blamed_for_errors_while_the_other_link_is_still_slow() {
+    let fleet = Fleet::new(3);
+    run_with_round_trips(&fleet, 40, [150, 150]);
+    for second in 0..20 {
+        lose_requests(&fleet, 0);
+        run_with_round_trips(&fleet, 1, [1, 150]);
+        let is_blamed = fleet.diagnoses().iter().any(|it| it.starts_with("2 n2"));
+        assert!(!is_blamed, "{second} s: {}", fleet.sentences());
+        assert_ne!(fleet.diagnoses(), [""; 0], "{second} s");
+    }
+}
+
+#[test]
+#[ignore = "slow"]
 fn the_last_link_to_recover_is_not_blamed_between_rare_samples() {
     let fleet = Fleet::new(3);
     let sample = |millis| {
