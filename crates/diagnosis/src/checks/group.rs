@@ -41,6 +41,8 @@ const JUST_HEARD: f64 = 1.0;
 /// A round trip to a follower may take this many times its median append plus its median apply
 /// without the network being suspected, because a response may wait for both.
 const WORK_PER_ROUND_TRIP: f64 = 2.0;
+/// A bad link is only blamed on its follower if it is this many times as bad as another link.
+const CLEARLY_WORSE: f64 = 3.0;
 
 /// The findings about one group.
 pub(crate) struct GroupFindings<'a> {
@@ -722,26 +724,48 @@ impl<'a> GroupFindings<'a> {
         self.unattributed = Some(Finding::of_group(leader, fault));
     }
 
-    /// Returns the responding followers whose bad links may be the fault of `leader`'s own end.
+    /// Returns whether the link to the follower `id` shows that `leader`'s own end works, and so
+    /// is not the cause of the `problem` with `suspect`.
     ///
-    /// Only a good link to another node shows that this end works. A link that has only just become
-    /// good does not, because the links recover one by one after a fault of that end. Nor does a
-    /// link that has yet to follow the others.
+    /// That takes a good link that is clearly better. One that has only just become good is not
+    /// enough, because the links recover one by one after a fault of that end. Nor is one that has
+    /// yet to follow the others.
+    fn clears_leader(
+        &self,
+        leader: &Replica,
+        id: &str,
+        suspect: &Follower,
+        problem: LinkProblem,
+    ) -> bool {
+        let other = &leader.followers[id];
+        let is_nearly_as_bad = match problem {
+            LinkProblem::Slow(time) => {
+                CLEARLY_WORSE * other.round_trip.max(other.usual_round_trip) > time
+            }
+            LinkProblem::Errors(_) => {
+                CLEARLY_WORSE * other.usual_error_share > suspect.usual_error_share
+            }
+            LinkProblem::Silent(_) | LinkProblem::SlowerThanOthers { .. } => false,
+        };
+        // The median of a slow sample and a fast one is only half of the slow one.
+        let usual = 2.0 * other.usual_round_trip;
+        let has_just_recovered = other.was_slow && usual > self.evidence.limits.round_trip;
+        let is_still_slow =
+            self.round_trip_of_faster_links(leader, id, |it| it.round_trip).is_some();
+        let is_good = self.link_problem(leader, id).is_none();
+        is_good && !is_nearly_as_bad && !has_just_recovered && !is_still_slow
+    }
+
+    /// Returns the responding followers whose bad links may be the fault of `leader`'s own end.
     fn doubtful_links(&self, leader: &'a Replica) -> Vec<&'a str> {
         let mut ids = Vec::new();
         for (id, follower) in &leader.followers {
-            if self.link_problem(leader, id).is_none() {
-                // The median of a slow sample and a fast one is only half of the slow one.
-                let has_just_recovered = follower.was_slow
-                    && 2.0 * follower.usual_round_trip > self.evidence.limits.round_trip;
-                let is_still_slow =
-                    self.round_trip_of_faster_links(leader, id, |it| it.round_trip).is_some();
-                if !has_just_recovered && !is_still_slow {
-                    return Vec::new();
-                }
-            } else if !follower.is_silent()
+            let Some(problem) = self.link_problem(leader, id) else { continue };
+            let clears = |other: &String| self.clears_leader(leader, other, follower, problem);
+            if !follower.is_silent()
                 && self.peer(id).is_some()
                 && !self.faulty.contains_key(id.as_str())
+                && !leader.followers.keys().any(clears)
             {
                 ids.push(id.as_str());
             }

@@ -213,6 +213,8 @@ pub(crate) struct Follower {
     pub was_slow: bool,
     /// The share of the latest requests that failed.
     pub error_share: f64,
+    /// The share of the requests of the last 45 s that failed.
+    pub usual_error_share: f64,
     pub needs_snapshot: bool,
     pub quorum_wait: f64,
 }

@@ -645,6 +645,8 @@ impl Evidence {
         read(&format!("{latest} > {ERROR_SHARE} or {recent}"), |follower, value| {
             follower.error_share = value
         })?;
+        // This window has three samples at the common scrape interval of 15 s.
+        read(&share("rate", "45s"), |follower, value| follower.usual_error_share = value)?;
         read(&rate("raft_quorum_wait_seconds_total"), |follower, value| {
             follower.quorum_wait = value
         })?;

@@ -287,6 +287,49 @@ fn a_follower_is_not_blamed_for_errors_while_the_other_link_is_still_slow() {
 
 #[test]
 #[ignore = "slow"]
+fn a_follower_is_not_blamed_for_being_the_last_whose_errors_end() {
+    // Each case has the seconds between samples, and the number of samples without blame.
+    for (interval, samples) in [(1, 20), (15, 1)] {
+        let fleet = Fleet::new(3);
+        let sample = |lossy: &[usize]| {
+            fleet.clock.advance(Duration::from_secs(interval - 1));
+            lossy.iter().for_each(|&follower| lose_requests(&fleet, follower));
+            fleet.followers.iter().for_each(|it| it.requests(Rpc::AppendEntries).ok.add(9));
+            run_with_round_trips(&fleet, 1, [180, 180]);
+        };
+        (0..60).for_each(|_| sample(&[0, 1]));
+        for _ in 0..samples {
+            sample(&[1]);
+            let is_blamed = fleet.diagnoses().iter().any(|it| it.starts_with("3 n3"));
+            assert!(!is_blamed, "{interval} s: {}", fleet.sentences());
+            assert_ne!(fleet.diagnoses(), [""; 0], "{interval} s");
+        }
+        // A link that keeps failing is the follower's.
+        (0..samples).for_each(|_| sample(&[1]));
+        assert_eq!(fleet.diagnoses(), ["3 n3 network"], "{interval} s");
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_follower_is_not_blamed_if_the_other_link_is_nearly_as_slow() {
+    for millis in [[195, 205], [180, 350], [90, 220]] {
+        let fleet = Fleet::new(3);
+        run_with_round_trips(&fleet, 35, [1, 1]);
+        for second in 0..40 {
+            run_with_round_trips(&fleet, 1, millis);
+            let is_blamed = fleet.diagnoses().iter().any(|it| it.starts_with("3 n3"));
+            assert!(!is_blamed, "{millis:?}, {second} s: {}", fleet.sentences());
+        }
+        assert_eq!(fleet.diagnoses(), ["- - network"], "{millis:?}");
+        // A link that is far slower is the follower's.
+        run_with_round_trips(&fleet, 15, [millis[0], 900]);
+        assert_eq!(fleet.diagnoses(), ["3 n3 network"], "{millis:?}");
+    }
+}
+
+#[test]
+#[ignore = "slow"]
 fn the_last_link_to_recover_is_not_blamed_between_rare_samples() {
     let fleet = Fleet::new(3);
     let sample = |millis| {
