@@ -257,6 +257,7 @@ impl<'k, V: Value> Probe<&'k V> {
     pub const ENCODING: Encoding = V::ENCODING;
 
     #[inline(always)]
+    #[allow(clippy::extra_unused_type_parameters, reason = "it is called like the fallbacks")]
     pub fn label_key<C>(self) -> Packed<'k> {
         self.0.label_key()
     }
