@@ -16,7 +16,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use tachometer::query::{Query, Settings};
 use tachometer::rules::{RuleFile, RuleSettings, Rules};
 use tachometer::{
-    Counter, Engine, Family, Gauge, Histogram, History, Metric, Registry, Snapshot, Unit,
+    Counter, Engine, FamilyOf, Gauge, Histogram, History, Metric, Registry, Snapshot, Unit,
 };
 
 const INTERVAL: Duration = Duration::from_millis(100);
@@ -66,7 +66,7 @@ impl Random {
 /// A metric family in which nine tenths of the series are permanent and the rest are gradually
 /// replaced.
 struct ChurningFamily<M: Metric> {
-    family: Family<M, 1>,
+    family: FamilyOf<M, [String; 1]>,
     /// The label values of the permanent series.
     permanent: Vec<String>,
     temporary_count: usize,
@@ -84,12 +84,16 @@ impl<M: Metric> ChurningFamily<M> {
         let metric = metric.limit(2 * count).unit(unit);
         let temporary_count = count / 10;
         let permanent = (0..count - temporary_count).map(|id| format!("stays-{id}")).collect();
-        Ok(ChurningFamily { family: metric.family(["key"])?, permanent, temporary_count })
+        Ok(ChurningFamily { family: metric.keys(["key"]).family_of()?, permanent, temporary_count })
     }
 
     /// Calls `record` for each series that is live at `second`. A twentieth of the temporary series
     /// is replaced every second.
-    fn for_each_series(&self, second: usize, mut record: impl FnMut(&Family<M, 1>, &str)) {
+    fn for_each_series(
+        &self,
+        second: usize,
+        mut record: impl FnMut(&FamilyOf<M, [String; 1]>, &str),
+    ) {
         for key in self.permanent.iter() {
             record(&self.family, key);
         }

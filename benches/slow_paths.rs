@@ -6,7 +6,7 @@
 use std::hint::black_box;
 use std::sync::Barrier;
 use std::time::{Duration, Instant};
-use tachometer::{Counter, Engine, Error, Family, ManualClock, Registry, group, prepare_thread};
+use tachometer::{Counter, Engine, Error, FamilyOf, ManualClock, Registry, group, prepare_thread};
 
 const RUNS: usize = 1_000;
 const THREADS: usize = 32;
@@ -91,8 +91,8 @@ fn main() -> Result<(), Error> {
     };
     report("first use of an unregistered static", (0..RUNS).map(first_use));
 
-    let family: Family<Counter, 1> =
-        registry.metric("sent_total", "Sent.").limit(RUNS).family(["peer"])?;
+    let family: FamilyOf<Counter, [String; 1]> =
+        registry.metric("sent_total", "Sent.").limit(RUNS).keys(["peer"]).family_of()?;
     let peers: Vec<_> = (0..2 * RUNS).map(|peer| peer.to_string()).collect();
     let send = |peer: &String| time(|| family.at([peer]).inc());
     report("new label value", peers[..RUNS].iter().map(send));

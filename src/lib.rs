@@ -53,13 +53,13 @@
 //! |---|---|
 //! | More types of metric | [`PeakGauge`], [`StateSet`], [`Summary`], [`FloatCounter`], [`FloatHistogram`] |
 //! | Options of a metric | [`MetricBuilder`], [`Unit`], [`Buckets`], [`exponential_buckets`], [`linear_buckets`], [`powf_buckets`], [`Precision`], [`Combine`], [`SummarySettings`] |
-//! | Labels | [`Labels`](trait@Labels), [`LookupOf`] |
+//! | Labels | [`Labels`](trait@Labels), [`Displayed`], [`LookupOf`] |
 //! | Labels that need no hashing | [`labels!`], [`EnumFamily`], [`LabelEnum`], [`EnumLabels`] |
 //! | Borrowed handles | [`CounterRef`], [`UpDownCounterRef`], [`GaugeRef`], [`HistogramRef`] |
-//! | Timers, guards and sampling | [`Stopwatch`], [`Timer`], [`OwnedTimer`], [`GaugeGuard`], [`Stamp`], [`SampledTimer`], [`Sampler`] |
+//! | Timers, guards and sampling | [`Stopwatch`], [`OwnedTimer`], [`GaugeGuard`], [`Stamp`], [`SampledTimer`], [`Sampler`] |
 //! | Slow and stuck operations | [`Stages`], [`StageTimer`], [`SlowOperation`], [`Operations`], [`Operation`] |
 //! | Updates that belong together | [`group`], [`Group`], [`Straggler`] |
-//! | Bundles of metrics, panels and alerts | [`bundle!`], [`BundleField`], [`Unregister`], [`declare`], [`catalogue`] |
+//! | Bundles of metrics, panels and alerts | [`bundle!`], [`Unregister`], [`declare`], [`catalogue`] |
 //! | Registries | [`RegistrySettings`], [`WeakRegistry`], [`Collector`], [`Rejected`], [`Error`] |
 //! | Settings and limits | [`EngineBuilder`], [`Peaks`], [`Worst`], [`Budget`], [`ProcessSettings`], [`barrier_mode`], [`Mode`], [`limits`] |
 //! | Contents of a snapshot | [`SeriesView`], [`Value`], [`Definition`], [`Kind`], [`HistogramSnapshot`], [`ExplicitBuckets`], [`Exemplar`], [`Delta`] |
@@ -267,34 +267,20 @@ pub use tachometer_engine::__derive;
 pub use tachometer_engine::HdrInterval;
 #[doc(inline)]
 pub use tachometer_engine::{
-    Buckets, Budget, BundleField, Clock, Collector, Counter, CounterRef, Definition, Delta, Engine,
-    EngineBuilder, EnumFamily, EnumLabels, Error, Exemplar, Family, Gauge, GaugeRef, Group,
-    Histogram, HistogramRef, HistogramSnapshot, Kind, LabelEnum, LabelSet, LabelValue, Lookup,
-    ManualClock, Metric, MetricBuilder, Mode, Moment, Precision, ProcessSettings, Registry,
-    RegistrySettings, Rejected, SampledTimer, Sampler, SeriesView, Snapshot, Stamp, StateSet,
-    Straggler, Summary, SummarySettings, Timer, TimerClock, TypedFamily, TypedLabels, Unit,
-    Unregister, UpDownCounter, UpDownCounterRef, Value, WeakRegistry, barrier_mode, bundle, group,
-    labels, prepare_thread,
-};
-#[doc(inline)]
-pub use tachometer_engine::{Combine, PeakGauge, Peaks, Worst};
-#[doc(inline)]
-pub use tachometer_engine::{
-    ExplicitBuckets, FloatCounter, FloatFamily, FloatHistogram, FloatMetric, LookupTimer,
-    OwnedTimer,
-};
-#[doc(inline)]
-pub use tachometer_engine::{
-    FamilyOf, GaugeGuard, IntGauge, IntHistogram, Labels, LookupOf, Stopwatch, Timing,
-    exponential_buckets, linear_buckets, powf_buckets,
+    Buckets, Budget, Clock, Collector, Combine, Counter, CounterRef, Definition, Delta, Displayed,
+    Engine, EngineBuilder, EnumFamily, EnumLabels, Error, Exemplar, ExplicitBuckets, FamilyOf,
+    FloatCounter, FloatHistogram, Gauge, GaugeGuard, GaugeRef, Group, Histogram, HistogramRef,
+    HistogramSnapshot, IntGauge, IntHistogram, Kind, LabelEnum, Labels, LookupOf, ManualClock,
+    Metric, MetricBuilder, Mode, Moment, Operation, Operations, OwnedTimer, PeakGauge, Peaks,
+    Precision, ProcessSettings, Registry, RegistrySettings, Rejected, SampledTimer, Sampler,
+    SeriesView, SlowOperation, Snapshot, StageTimer, Stages, Stamp, StateSet, Stopwatch, Straggler,
+    Summary, SummarySettings, TimerClock, Timing, Unit, Unregister, UpDownCounter,
+    UpDownCounterRef, Value, WeakRegistry, Worst, barrier_mode, bundle, exponential_buckets, group,
+    labels, linear_buckets, powf_buckets, prepare_thread,
 };
 #[cfg(feature = "derive")]
 #[doc(inline)]
 pub use tachometer_engine::{Global, Metrics, SummaryFamily, global};
-#[doc(inline)]
-pub use tachometer_engine::{Operation, Operations};
-#[doc(inline)]
-pub use tachometer_engine::{SlowOperation, StageTimer, Stages};
 #[doc(inline)]
 pub use tachometer_export::{
     ClientLibrary, CsvEncoder, Datagrams, Encoder, GraphiteEncoder, InfluxEncoder,

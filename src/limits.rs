@@ -50,7 +50,7 @@
 //! | An adapter's limit of series per metric, by default [`DEFAULT_FAMILY_LIMIT`] | Further label sets share the series `overflow="true"`, or are dropped if they are observed by a callback. | `tachometer_facade_refused_total{reason="limit"}` |
 //! | A fifth of the family limit for the routes of an `HttpLayer` that have only had 4xx responses | Such requests to further routes have `route="other"`. | A log line |
 //! | The capacity of an [`Operations`](crate::Operations), or 32 operations of one kind in a Raft node | Further operations are counted, but their age is unknown. | The log, and a count above the capacity |
-//! | [`MAX_STAGES`] of an operation | [`Stages::new`](crate::Stages::new) fails. | An error |
+//! | [`MAX_STAGES`] of an operation | [`Stages::with_timing`](crate::Stages::with_timing) fails. | An error |
 //! | [`SLOWEST_OPERATIONS`] per metric and snapshot | Faster operations are only recorded in the metrics. | – |
 //! | 56 concurrent insertions into a metric's slowest operations | Further operations are only recorded in the metrics. | The log |
 //! | 131,072 requests to one peer without a response (`raft` feature) | The oldest request counts as timed out. | `raft_rpc_errors_total` |

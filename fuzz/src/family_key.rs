@@ -10,7 +10,7 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::Duration;
-use tachometer::{Counter, Engine, Family, ManualClock, Registry, Value, limits};
+use tachometer::{Counter, Engine, FamilyOf, ManualClock, Registry, Value, limits};
 
 /// The fuzz input.
 #[derive(Arbitrary, Clone, Debug)]
@@ -80,15 +80,19 @@ fn spawn_worker() -> Worker {
 }
 
 /// The families with one, two and three labels.
-struct Families(Family<Counter, 1>, Family<Counter, 2>, Family<Counter, 3>);
+struct Families(
+    FamilyOf<Counter, [String; 1]>,
+    FamilyOf<Counter, [String; 2]>,
+    FamilyOf<Counter, [String; 3]>,
+);
 
 impl Families {
     fn register(registry: &Registry, limit: usize) -> Self {
         let metric = |name: &str| registry.metric(name, "A family.").limit(limit);
         Families(
-            metric("f1").family(["a"]).expect("valid"),
-            metric("f2").family(["a", "b"]).expect("valid"),
-            metric("f3").family(["a", "b", "c"]).expect("valid"),
+            metric("f1").keys(["a"]).family_of().expect("valid"),
+            metric("f2").keys(["a", "b"]).family_of().expect("valid"),
+            metric("f3").keys(["a", "b", "c"]).family_of().expect("valid"),
         )
     }
 

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::sync::OnceLock;
 use std::time::Duration;
 use tachometer::query::{MatchOp, Matcher, Series, Source};
-use tachometer::{Counter, Engine, Family, History, ManualClock, Registry, SummarySettings};
+use tachometer::{Counter, Engine, FamilyOf, History, ManualClock, Registry, SummarySettings};
 use tachometer_history::formats;
 
 /// The time at which the valid log starts, in Unix seconds.
@@ -89,7 +89,8 @@ fn valid_log() -> &'static (Vec<Vec<u8>>, ExpectedSamples) {
             let size = registry.histogram("size", "Size.").expect("a histogram");
             let keys =
                 registry.metric("keys_total", "By key.").expire_after(Duration::from_secs(2));
-            let keys: Family<Counter, 1> = keys.family(["key"]).expect("a family");
+            let keys: FamilyOf<Counter, [String; 1]> =
+                keys.keys(["key"]).family_of().expect("a family");
             let spent = registry.metric("spent_total", "Money.").float_counter();
             let spent = spent.expect("a float counter");
             let score = registry.metric("score", "Scores.").float_histogram(&[-1.0, 0.5]);

@@ -30,9 +30,9 @@ use tachometer_catalogue::raft::{RaftMetrics, Rpc, RpcError};
 use tachometer_consensus::consensus::{Groups, Node, Probe, Reply, Role, Validator};
 use tachometer_derive::{Labels, Metrics};
 use tachometer_engine::{
-    Counter, EnumFamily, Family, FamilyOf, Gauge, Histogram, IntGauge, IntHistogram, LabelSet,
-    Metrics as _, Operation, Operations, Registry, Sampler, StageTimer, Stages, Stamp, StateSet,
-    SummarySettings, Timing, TypedFamily, Unit, UpDownCounter, global, group, labels,
+    Buckets, Counter, EnumFamily, FamilyOf, FloatCounter, FloatHistogram, Gauge, Histogram,
+    IntGauge, IntHistogram, Metrics as _, Operation, Operations, Registry, Sampler, StageTimer,
+    Stages, Stamp, StateSet, SummarySettings, Timing, Unit, UpDownCounter, global, group, labels,
 };
 use tower_layer::Layer as _;
 use tower_service::Service;
@@ -123,9 +123,10 @@ fn statics(t: &mut Table) -> Fallible {
     static HISTOGRAM: Histogram = Histogram::new("histogram_seconds", HELP).unit(Unit::Nanoseconds);
     static STATE: StateSet<Outcome> = StateSet::new("state", HELP);
     static BY_ENUM: EnumFamily<Counter, Outcome> = EnumFamily::new("by_enum_total", HELP);
-    static BY_NAME: Family<Counter, 2> = Family::new("by_name_total", HELP, ["peer", "kind"]);
-    static BY_TYPE: TypedFamily<Counter, (u64, Outcome)> =
-        TypedFamily::new("by_type_total", HELP, ["peer", "outcome"]);
+    static BY_NAME: FamilyOf<Counter, [String; 2]> =
+        FamilyOf::new("by_name_total", HELP).keys(&["peer", "kind"]);
+    static BY_TYPE: FamilyOf<Counter, (u64, Outcome)> =
+        FamilyOf::new("by_type_total", HELP).keys(&["peer", "outcome"]);
     t.add("counter_static", Adds("counter_total", 1), |_| COUNTER.inc());
     t.add("counter_clone_static", Adds("counter_total", 1), |_| COUNTER.clone().inc());
     t.add("up_down_static", Adds("up_down", -1), |_| UP_DOWN.dec());
@@ -152,8 +153,10 @@ fn handles(t: &mut Table) -> Fallible {
     let timed = |registry: &'static Registry, name: &str| {
         registry.metric(name, HELP).unit(Unit::Nanoseconds)
     };
-    let counters: &Family<Counter, 1> = keep(registry.metric("c_total", HELP).family(["peer"])?);
-    let histograms: &Family<Histogram, 1> = keep(timed(registry, "c_seconds").family(["peer"])?);
+    let counters: &FamilyOf<Counter, [String; 1]> =
+        keep(registry.metric("c_total", HELP).keys(["peer"]).family_of()?);
+    let histograms: &FamilyOf<Histogram, [String; 1]> =
+        keep(timed(registry, "c_seconds").keys(["peer"]).family_of()?);
     for (suffix, metric, counter) in [
         ("", "a_total", registry.counter("a_total", HELP)?),
         ("_scope", "b_total", scope.counter("b_total", HELP)?),
@@ -253,13 +256,17 @@ fn groups(t: &mut Table) -> Fallible {
         group.record(h, value(i));
     });
     t.add("group_up_down", Adds("up_down", -1), move |_| group().add_signed(up_down, -1));
-    t.add("group_gauge", Changes("gauge"), move |i| group().set(gauge, i as f64));
+    t.add("group_gauge", Changes("gauge"), move |i| {
+        let _group = group();
+        gauge.set(i as f64);
+    });
     t.add("group_record_n", Adds("h", 3), move |i| group().record_n(h, value(i), 3));
     t.add("group_batch_of_4", Adds("h", 4), move |_| {
         group().record_all(h, black_box(&[1, 20, 300, 4_000]));
     });
     t.add("group_exemplar", Adds("h", 1), move |i| {
-        group().record_with_exemplar(h, value(i), black_box(TRACE), SPAN);
+        let _group = group();
+        h.record_with_exemplar(value(i), black_box(TRACE), SPAN);
     });
     t.add("group_joined_by_handles", Adds("h", 1), move |i| {
         let _group = group();
@@ -288,23 +295,22 @@ fn families(t: &mut Table) -> Fallible {
 
     let names = || black_box(["peer-2", "append"]);
     let keys = ["peer", "kind"];
-    let f: &Family<Counter, 2> = keep(metric("b_total").family(keys)?);
-    let (once, set) = (Adds("b_total", 1), keep(LabelSet::new(names())));
+    let f: &FamilyOf<Counter, [String; 2]> = keep(metric("b_total").keys(keys).family_of()?);
+    let once = Adds("b_total", 1);
     t.add("family_dynamic", once, move |_| black_box(f).at(names()).inc());
-    t.add("family_dynamic_set", once, move |_| black_box(f).at_set(black_box(set)).inc());
-    t.add("family_dynamic_slice", once, move |_| {
-        black_box(f).at_slice(&names()).expect("two values").inc();
-    });
+    let any: &FamilyOf<Counter, Vec<String>> = keep(metric("b_total").keys(keys).family_of()?);
+    t.add("family_dynamic_slice", once, move |_| black_box(any).at(&names()).inc());
     t.add("family_dynamic_handle", once, move |_| black_box(f).handle(names()).inc());
     t.add("family_dynamic_clone", once, move |_| black_box(f).clone().at(names()).inc());
     let hour = Duration::from_secs(3_600);
-    let f: &Family<Counter, 2> = keep(metric("c_total").expire_after(hour).family(keys)?);
+    let f: &FamilyOf<Counter, [String; 2]> =
+        keep(metric("c_total").expire_after(hour).keys(keys).family_of()?);
     t.add("family_dynamic_expiring", Adds("c_total", 1), move |_| black_box(f).at(names()).inc());
-    let f: &Family<UpDownCounter, 2> = keep(metric("up_down").family(keys)?);
+    let f: &FamilyOf<UpDownCounter, [String; 2]> = keep(metric("up_down").keys(keys).family_of()?);
     t.add("family_dynamic_up_down", Adds("up_down", -1), move |_| black_box(f).at(names()).dec());
-    let f: &Family<Gauge, 2> = keep(metric("gauge").family(keys)?);
+    let f: &FamilyOf<Gauge, [String; 2]> = keep(metric("gauge").keys(keys).family_of()?);
     t.add("family_dynamic_gauge", Changes("gauge"), move |i| f.at(names()).set(i as f64));
-    let f: &Family<Histogram, 2> = keep(timed("b_seconds").family(keys)?);
+    let f: &FamilyOf<Histogram, [String; 2]> = keep(timed("b_seconds").keys(keys).family_of()?);
     let once = Adds("b_seconds", 1);
     t.add("family_dynamic_histogram", once, move |i| black_box(f).at(names()).record(value(i)));
     t.add("family_dynamic_exemplar", once, move |i| {
@@ -317,13 +323,12 @@ fn families(t: &mut Table) -> Fallible {
 
     let typed = || black_box((2, Outcome::Failed));
     let keys = ["peer", "outcome"];
-    let f: &TypedFamily<Counter, (u64, Outcome)> =
-        keep(metric("d_total").typed_family::<_, (u64, Outcome)>(keys)?);
+    let f: &FamilyOf<Counter, (u64, Outcome)> = keep(metric("d_total").keys(keys).family_of()?);
     let once = Adds("d_total", 1);
     t.add("family_typed", once, move |_| black_box(f).at(typed()).inc());
     t.add("family_typed_handle", once, move |_| black_box(f).handle(typed()).inc());
     t.add("family_typed_clone", once, move |_| black_box(f).clone().at(typed()).inc());
-    let f = keep(timed("d_seconds").typed_family::<Histogram, (u64, Outcome)>(keys)?);
+    let f = keep(timed("d_seconds").keys(keys).family_of::<Histogram, (u64, Outcome)>()?);
     t.add("family_typed_timer", Adds("d_seconds", 1), move |_| _ = f.at(typed()).start().stop());
     Ok(())
 }
@@ -345,10 +350,18 @@ fn floats(t: &mut Table) -> Fallible {
     t.add("float_histogram_clone", once, move |i| black_box(h).clone().record(seconds(i)));
 
     let peer = || black_box(&["peer-2"]);
-    let (f, once) = (keep(metric("b_total").float_counter_family(&["peer"])?), Adds("b_total", 1));
+    let (f, once) = (
+        keep(metric("b_total").keys(["peer"]).family_of::<FloatCounter, Vec<String>>()?),
+        Adds("b_total", 1),
+    );
     t.add("float_family_counter", once, move |_| black_box(f).at(peer()).add(1.0));
     t.add("float_family_clone", once, move |_| black_box(f).clone().at(peer()).add(1.0));
-    let f = keep(metric("b_seconds").float_histogram_family(&["peer"], &BOUNDS)?);
+    let f = keep(
+        metric("b_seconds")
+            .buckets(Buckets::computed(&BOUNDS))
+            .keys(["peer"])
+            .family_of::<FloatHistogram, Vec<String>>()?,
+    );
     t.add("float_family_histogram", Adds("b_seconds", 1), move |i| f.at(peer()).record(seconds(i)));
     Ok(())
 }
@@ -487,7 +500,7 @@ fn operations_and_stages(t: &mut Table) -> Fallible {
     });
 
     let timed = |name: &str| registry.metric(name, HELP).unit(Unit::Nanoseconds);
-    let total = timed("total_seconds").histogram()?;
+    let total = timed("total_seconds").timing()?;
     let histograms: EnumFamily<Histogram, Stage> = timed("stage_seconds").enum_family()?;
     let counters: EnumFamily<Counter, Stage> = timed("stage_seconds_total").enum_family()?;
     let through = |stages: &[Stage]| {
@@ -496,11 +509,12 @@ fn operations_and_stages(t: &mut Table) -> Fallible {
         timer
     };
     let (two, four) = (&[Stage::A, Stage::B], &[Stage::A, Stage::B, Stage::C, Stage::D]);
-    let (stages, once) = (keep(Stages::new(&total, &histograms)?), Adds("total_seconds", 1));
+    let (stages, once) =
+        (keep(Stages::with_timing(&total, &histograms)?), Adds("total_seconds", 1));
     t.add("stages_2", once, move |i| _ = black_box(stages).finish(through(two), i));
     t.add("stages_4", once, move |i| _ = black_box(stages).finish(through(four), i));
     t.add("stages_2_clone", once, move |i| _ = black_box(stages).clone().finish(through(two), i));
-    let stages = keep(Stages::new(&total, &counters)?);
+    let stages = keep(Stages::with_timing(&total, &counters)?);
     t.add("stages_2_counters", once, move |i| _ = black_box(stages).finish(through(two), i));
     Ok(())
 }

@@ -6,7 +6,7 @@
 
 use crate::meaning::{Meaning, Role, Topic};
 use crate::served::{Hanging, Judges as _, Late, RequestSeries, Service, description};
-use tachometer_engine::{Counter, Family, Histogram, Unit, bundle};
+use tachometer_engine::{Counter, FamilyOf, Histogram, Unit, bundle};
 
 bundle! {
     /// The requests that canaries make, as a client would.
@@ -14,10 +14,10 @@ bundle! {
     pub struct CanaryMetrics("canary_", "Canary") {
         /// Requests of each `canary`, by `result`: `ok`, `error`, `late`, or `hanging` for one that was
         /// not made because an earlier one was overdue.
-        pub requests: Family<Counter, 2> = "requests_total", keys(["canary", "result"])
+        pub requests: FamilyOf<Counter, [String; 2]> = "requests_total", keys(["canary", "result"])
             => asks("Is the canary served?"), titled("Canary requests per second"), judges(service());
         /// Time that a canary waited for a request that was served, including its retries.
-        pub request_duration: Family<Histogram, 1> = "request_duration_seconds", unit(Unit::Nanoseconds), keys(["canary"])
+        pub request_duration: FamilyOf<Histogram, [String; 1]> = "request_duration_seconds", unit(Unit::Nanoseconds), keys(["canary"])
             => asks("How long does the canary wait?"), titled("Canary latency");
     }
 }

@@ -17,14 +17,14 @@
 use crate::meaning::{Meaning, Role};
 use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
-use tachometer_engine::{Counter, Family, Gauge, Histogram, Unit, bundle};
+use tachometer_engine::{Counter, FamilyOf, Gauge, Histogram, Unit, bundle};
 
 // After `=>`, methods of `declare::Series` set up each metric's dashboard panel and alerts.
 bundle! {
     /// Replica and request metrics for deployments.
     pub struct DeploymentMetrics("deployment_", "Deployments") {
         /// Running replicas.
-        pub replica_count: Family<Gauge, 1> = "replica_count", keys(["deployment_id"])
+        pub replica_count: FamilyOf<Gauge, [String; 1]> = "replica_count", keys(["deployment_id"])
             => asks("How many replicas are running?"), titled("Replicas"),
                alert(Alert::when_beyond("DeploymentDown", "deployment_replica_count", Bound::Below(1.0))
                    .hold(Duration::from_secs(30))
@@ -34,13 +34,13 @@ bundle! {
                    .description("The deployment has had no replica for 30 s.")
                    .action("Check why its replicas exit, and whether a node has capacity for them."));
         /// Requests to the deployment.
-        pub requests: Family<Counter, 1> = "requests_total", keys(["deployment_id"])
+        pub requests: FamilyOf<Counter, [String; 1]> = "requests_total", keys(["deployment_id"])
             => asks("How many requests does each deployment receive?"), titled("Requests");
         /// Failed requests.
-        pub errors: Family<Counter, 1> = "errors_total", keys(["deployment_id"])
+        pub errors: FamilyOf<Counter, [String; 1]> = "errors_total", keys(["deployment_id"])
             => asks("Which deployment is failing?"), titled("Failed requests");
         /// Time from a request to its response.
-        pub latency: Family<Histogram, 1> =
+        pub latency: FamilyOf<Histogram, [String; 1]> =
             "latency_seconds", unit(Unit::Nanoseconds), keys(["deployment_id"])
             => asks("How long do requests take?"), titled("Request latency"), headline();
     }

@@ -70,7 +70,7 @@ use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
 use tachometer_engine::limits::MAX_FAMILY_LIMIT;
 use tachometer_engine::{
-    Combine, Counter, Family, Gauge, Histogram, LabelEnum, Unit, UpDownCounter, bundle, labels,
+    Combine, Counter, FamilyOf, Gauge, Histogram, LabelEnum, Unit, UpDownCounter, bundle, labels,
 };
 
 labels! {
@@ -126,7 +126,7 @@ bundle! {
         pub events_ingested: Counter = "events_ingested_total"
             => asks("How many events are ingested?"), titled("Ingestion rate"), headline();
         /// Events ingested, by event type.
-        pub events_ingested_by_type: Family<Counter, 1> = "events_ingested_by_type", keys(["event_type"])
+        pub events_ingested_by_type: FamilyOf<Counter, [String; 1]> = "events_ingested_by_type", keys(["event_type"])
             => asks("Which event types are ingested?"), titled("Ingestion by type");
         /// Time to ingest an event or a batch, from its arrival until it is durable.
         pub ingestion_duration: Histogram = "ingestion_duration_seconds", unit(Unit::Nanoseconds)
@@ -156,14 +156,14 @@ bundle! {
 
         "Queries":
         /// Queries, by query type.
-        pub queries: Family<Counter, 1> = "queries_total", keys(["query_type"])
+        pub queries: FamilyOf<Counter, [String; 1]> = "queries_total", keys(["query_type"])
             => asks("How many queries of each type does the store receive?"), titled("Queries");
         /// Query duration, by query type.
-        pub query_duration: Family<Histogram, 1> =
+        pub query_duration: FamilyOf<Histogram, [String; 1]> =
             "query_duration_seconds", unit(Unit::Nanoseconds), keys(["query_type"])
             => asks("How long do queries take?"), titled("Query latency"), headline();
         /// Events returned by queries, by query type.
-        pub query_results: Family<Counter, 1> = "query_results_total", keys(["query_type"])
+        pub query_results: FamilyOf<Counter, [String; 1]> = "query_results_total", keys(["query_type"])
             => asks("How many events do queries return?"), titled("Events returned");
 
         "Storage":
@@ -199,7 +199,7 @@ bundle! {
 
         "Projections":
         /// Events that a projection processed.
-        pub projection_events_processed: Family<Counter, 1> =
+        pub projection_events_processed: FamilyOf<Counter, [String; 1]> =
             "projection_events_processed", keys(["projection"])
             => asks("Do projections keep up?"), titled("Events projected"),
                alert(Alert::when_beyond("ProjectionBehind", PROJECTION_BACKLOG, Bound::Above(0.0))
@@ -210,7 +210,7 @@ bundle! {
                    .description("It is {{ $value | humanize }} positions behind where the log was a minute ago.")
                    .action("Check that the projection is running, and compare its rate with that of ingestion."));
         /// Events that a projection failed to process.
-        pub projection_errors: Family<Counter, 1> = "projection_errors_total", keys(["projection"])
+        pub projection_errors: FamilyOf<Counter, [String; 1]> = "projection_errors_total", keys(["projection"])
             => asks("Which projection is failing?"), titled("Projection errors in 5 minutes"), shown_in(PanelUnit::Number),
                alert(Alert::when_beyond(
                        "ProjectionErrors",
@@ -223,7 +223,7 @@ bundle! {
                    .action("Find the event in the log, fix the cause, then rebuild the projection with a replay.")),
                plots("increase(allsource_projection_errors_total[5m])", "{{projection}}");
         /// Time to project an event.
-        pub projection_processing_duration: Family<Histogram, 1> =
+        pub projection_processing_duration: FamilyOf<Histogram, [String; 1]> =
             "projection_processing_duration_seconds", unit(Unit::Nanoseconds), keys(["projection"])
             => asks("Is a projection slow?"), titled("Projection time"), headline();
 
@@ -232,7 +232,7 @@ bundle! {
         pub schemas_registered: Gauge = "schemas_registered_total"
             => asks("How many schemas are there?"), titled("Schemas");
         /// Events validated against a subject's schema, by result.
-        pub schema_validations: Family<Counter, 2> = "schema_validations_total", keys(["subject", "result"])
+        pub schema_validations: FamilyOf<Counter, [String; 2]> = "schema_validations_total", keys(["subject", "result"])
             => asks("Do events match their schemas?"), titled("Schema validations"), headline(),
                plots("sum without (subject) (rate(allsource_schema_validations_total[$window]))", "{{result}}"),
                shown_in(PanelUnit::PerSecond);
@@ -279,13 +279,13 @@ bundle! {
         pub pipelines_registered: Gauge = "pipelines_registered_total"
             => asks("How many pipelines are there?"), titled("Pipelines");
         /// Events that a pipeline processed.
-        pub pipeline_events_processed: Family<Counter, 1> = "pipeline_events_processed", keys(["pipeline"])
+        pub pipeline_events_processed: FamilyOf<Counter, [String; 1]> = "pipeline_events_processed", keys(["pipeline"])
             => asks("Do pipelines keep up?"), titled("Events in pipelines");
         /// Events that a pipeline filtered out.
-        pub pipeline_events_filtered: Family<Counter, 1> = "pipeline_events_filtered", keys(["pipeline"])
+        pub pipeline_events_filtered: FamilyOf<Counter, [String; 1]> = "pipeline_events_filtered", keys(["pipeline"])
             => asks("How much do pipelines filter out?"), titled("Events filtered out");
         /// Time to process an event in a pipeline.
-        pub pipeline_processing_duration: Family<Histogram, 1> =
+        pub pipeline_processing_duration: FamilyOf<Histogram, [String; 1]> =
             "pipeline_processing_duration_seconds", unit(Unit::Nanoseconds), keys(["pipeline"])
             => asks("Is a pipeline slow?"), titled("Pipeline time");
 
@@ -340,7 +340,7 @@ bundle! {
 
         "HTTP":
         /// Completed HTTP requests, by method, route and status.
-        pub http_requests: Family<Counter, 3> = "http_requests_total", keys(["method", "endpoint", "status"])
+        pub http_requests: FamilyOf<Counter, [String; 3]> = "http_requests_total", keys(["method", "endpoint", "status"])
             => asks("Which endpoints are requested, and which fail?"), titled("HTTP requests"),
                judges(routes::store()),
                plots_apart(
@@ -352,7 +352,7 @@ bundle! {
                    "{{method}} {{endpoint}}",
                );
         /// Time from an HTTP request to its response, by method and route.
-        pub http_request_duration: Family<Histogram, 2> =
+        pub http_request_duration: FamilyOf<Histogram, [String; 2]> =
             "http_request_duration_seconds", unit(Unit::Nanoseconds), keys(["method", "endpoint"])
             => asks("How long do clients wait?"), titled("HTTP latency"), headline();
         /// HTTP requests in progress.
@@ -372,18 +372,18 @@ bundle! {
     pub struct ControlPlaneMetrics("allsource_", "Event store control plane"; beside RouteMetrics) {
         "HTTP":
         /// Completed HTTP requests to the control plane, by method, route and status.
-        pub http_requests: Family<Counter, 3> =
+        pub http_requests: FamilyOf<Counter, [String; 3]> =
             "control_plane_http_requests_total", keys(["method", "endpoint", "status"])
             => asks("Which endpoints are requested, and which fail?"), titled("Control plane requests"),
                judges(routes::control_plane());
         /// Time from an HTTP request to the control plane's response, by method and route.
-        pub http_request_duration: Family<Histogram, 2> = "control_plane_http_request_duration_seconds",
+        pub http_request_duration: FamilyOf<Histogram, [String; 2]> = "control_plane_http_request_duration_seconds",
             unit(Unit::Nanoseconds), keys(["method", "endpoint"])
             => asks("How fast does the control plane respond?"), titled("Control plane latency"), headline();
 
         "Core nodes":
         /// Whether the control plane considers a core node healthy: 1 or 0.
-        pub core_health_status: Family<Gauge, 1> = "control_plane_core_health_status", keys(["node_id"]), limit(MAX_FAMILY_LIMIT)
+        pub core_health_status: FamilyOf<Gauge, [String; 1]> = "control_plane_core_health_status", keys(["node_id"]), limit(MAX_FAMILY_LIMIT)
             => asks("Which core node is down?"), titled("Core nodes"), combined(Combine::Min), headline(), states(HEALTH_STATES),
                alert(Alert::when_beyond("CoreNodeUnhealthy", "allsource_control_plane_core_health_status", Bound::Below(1.0))
                    .hold(Duration::from_secs(30))
@@ -393,7 +393,7 @@ bundle! {
                    .description("The control plane has reported the node as unhealthy for 30 s.")
                    .action("Check that the node is running and responds at /health."));
         /// Events stored on a core node, as last read by the control plane.
-        pub core_events: Family<Gauge, 1> = "control_plane_core_events_total", keys(["node_id"]), limit(MAX_FAMILY_LIMIT)
+        pub core_events: FamilyOf<Gauge, [String; 1]> = "control_plane_core_events_total", keys(["node_id"]), limit(MAX_FAMILY_LIMIT)
             => asks("How many events does each core node have?"), titled("Events per core node");
     }
 }

@@ -38,7 +38,7 @@ use crate::thresholds::PEER_RATIO;
 use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
 use tachometer_engine::limits::MAX_FAMILY_LIMIT;
-use tachometer_engine::{Combine, Counter, EnumFamily, Family, Gauge, Unit, bundle, labels};
+use tachometer_engine::{Combine, Counter, EnumFamily, FamilyOf, Gauge, Unit, bundle, labels};
 
 labels! {
     /// The result of reloading a changed configuration.
@@ -90,7 +90,7 @@ bundle! {
         pub targets: Gauge = "targets" => asks("How many targets are there, and how many are up?"), titled("Targets"),
                plots("fleet_targets", "listed"), plots("sum(fleet_target_up)", "up");
         /// Whether the last scrape of a target succeeded: 1 or 0.
-        pub target_up: Family<Gauge, 1> = "target_up", keys(["instance"]), limit(MAX_FAMILY_LIMIT)
+        pub target_up: FamilyOf<Gauge, [String; 1]> = "target_up", keys(["instance"]), limit(MAX_FAMILY_LIMIT)
             => asks("Which target is down?"), titled("Targets up"), combined(Combine::Min), headline(), states(UP_STATES),
                plots("fleet_target_up", "{{instance}}"),
                // A single failed scrape, as in a restart, is not an alert.
@@ -111,7 +111,7 @@ bundle! {
                    .description("Some or all metrics of {{ $labels.source }} have been skipped for 15 s.")
                    .action("Fix the problem in the summary, at the target or in its settings."));
         /// Whether a target's series have ended and it has had no successful scrape for three intervals: 1 or 0.
-        pub target_stale: Family<Gauge, 1> = "target_stale", keys(["instance"]), limit(MAX_FAMILY_LIMIT)
+        pub target_stale: FamilyOf<Gauge, [String; 1]> = "target_stale", keys(["instance"]), limit(MAX_FAMILY_LIMIT)
             => asks("Which targets have no recent data?"), titled("Stale targets"), combined(Combine::Max),
                alert(Alert::when("FleetTargetStale", stale_target())
                    .hold(Duration::from_secs(5))
@@ -130,7 +130,7 @@ bundle! {
                    .description("Many targets have had no successful scrape for at least three intervals. FleetTargetDown names each.")
                    .action("Look for what they share, such as a network, a site or a deployment, and check the fleet's own network."));
         /// The time since a target's last successful scrape.
-        pub target_age: Family<Gauge, 1> = "target_age_seconds", unit(Unit::Seconds), keys(["instance"]), limit(MAX_FAMILY_LIMIT)
+        pub target_age: FamilyOf<Gauge, [String; 1]> = "target_age_seconds", unit(Unit::Seconds), keys(["instance"]), limit(MAX_FAMILY_LIMIT)
             => asks("How old is each target's data?"), titled("Age of samples"),
                alert(Alert::when("FleetOverloaded", "count without (instance) (fleet_target_unjudged == 1)")
                    .hold(Duration::from_secs(60))
@@ -140,10 +140,10 @@ bundle! {
                    .description("Its scrapes start late, so it cannot tell whether {{ $value }} targets without recent data are at fault.")
                    .action("Give the fleet more CPU time, raise its --interval, or let Prometheus scrape the targets and pass --backend."));
         /// The number of series that a target currently has.
-        pub target_series: Family<Gauge, 1> = "target_series", keys(["instance"]), limit(MAX_FAMILY_LIMIT)
+        pub target_series: FamilyOf<Gauge, [String; 1]> = "target_series", keys(["instance"]), limit(MAX_FAMILY_LIMIT)
             => asks("How many series does each target have?"), titled("Series of targets");
         /// Series that were skipped because their type differs from that of the catalogue's metric of the same name.
-        pub contradicting: Family<Counter, 1> = "target_contradicting_series_total", keys(["instance"]), limit(MAX_FAMILY_LIMIT)
+        pub contradicting: FamilyOf<Counter, [String; 1]> = "target_contradicting_series_total", keys(["instance"]), limit(MAX_FAMILY_LIMIT)
             => asks("Which targets report a known metric with the wrong type?"), titled("Contradicting series");
         /// Configuration reloads, by result.
         pub reloads: EnumFamily<Counter, Reload> = "configuration_reloads_total"
@@ -152,7 +152,7 @@ bundle! {
         "Peers":
         /// How slow a peer is relative to the median of the other peers, by measure: `follower_lag` and `peer_latency` as the
         /// instance observes them, and `log_append` from the peer's own series.
-        pub peer_slowness: Family<Gauge, 3> = "peer_slowness_ratio", keys(["instance", "peer", "measure"]), limit(MAX_FAMILY_LIMIT)
+        pub peer_slowness: FamilyOf<Gauge, [String; 3]> = "peer_slowness_ratio", keys(["instance", "peer", "measure"]), limit(MAX_FAMILY_LIMIT)
             => asks("Which peers are slower than the others?"), titled("Slowness of peers"), combined(Combine::Max), headline(),
                plots("topk(10, fleet_peer_slowness_ratio)", "{{peer}} by {{instance}}, {{measure}}"),
                shown_in(PanelUnit::Number),

@@ -8,7 +8,7 @@
 use crate::meaning::{Meaning, Role};
 use crate::served::{Cancelled, Hanging, Judges as _, Late, RequestSeries, Service, description};
 use tachometer_engine::limits::DEFAULT_FAMILY_LIMIT;
-use tachometer_engine::{Counter, Family, UpDownCounter, bundle};
+use tachometer_engine::{Counter, FamilyOf, UpDownCounter, bundle};
 
 /// The most series that a counter of request outcomes may have. It is five times the default,
 /// because a route has a series for each of five results.
@@ -22,10 +22,10 @@ bundle! {
         /// Requests by `result`: `ok`, `error`, `late` for the route's latency or a timeout, or `cancelled` before
         /// that. A stream that fails after an `ok` counts again. Mistakes of clients are left out, or are `ignored` once the
         /// route has had a cancellation.
-        pub outcomes: Family<Counter, 3> = "route_outcomes_total", keys(["method", "route", "result"]), limit(OUTCOME_LIMIT)
+        pub outcomes: FamilyOf<Counter, [String; 3]> = "route_outcomes_total", keys(["method", "route", "result"]), limit(OUTCOME_LIMIT)
             => asks("Which routes serve their clients?"), titled("Outcomes of HTTP requests"), headline(), judges(service());
         /// Requests that still have no response after their route's latency. A route without one has no series.
-        pub overdue: Family<UpDownCounter, 2> = "route_requests_overdue", keys(["method", "route"])
+        pub overdue: FamilyOf<UpDownCounter, [String; 2]> = "route_requests_overdue", keys(["method", "route"])
             => asks("On which routes do requests hang?"), titled("Overdue HTTP requests");
     }
 }

@@ -14,7 +14,7 @@
 use crate::meaning::{Meaning, Role};
 use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
-use tachometer_engine::{Combine, Counter, Family, Gauge, LabelEnum, Unit, bundle, labels};
+use tachometer_engine::{Combine, Counter, FamilyOf, Gauge, LabelEnum, Unit, bundle, labels};
 
 labels! {
     /// The direction of network traffic.
@@ -39,7 +39,7 @@ bundle! {
     /// Resource usage of nodes.
     pub struct NodeMetrics("node_", "Nodes") {
         /// Fraction of the node's CPU capacity in use, from 0 to 1.
-        pub cpu_usage: Family<Gauge, 1> = "cpu_usage", keys(["node_id"])
+        pub cpu_usage: FamilyOf<Gauge, [String; 1]> = "cpu_usage", keys(["node_id"])
             => asks("Which node is busy?"), titled("CPU"), combined(Combine::Max), headline(), shown_in(PanelUnit::Ratio),
                plots(as_fraction("node_cpu_usage"), ""),
                alert(Alert::when_beyond("NodeCpuHigh", as_fraction("node_cpu_usage"), Bound::Above(0.9))
@@ -49,7 +49,7 @@ bundle! {
                    .description("{{ $value | humanizePercentage }} of the node's CPU is in use.")
                    .action("Find the process that uses the most."));
         /// Fraction of the node's memory in use, from 0 to 1.
-        pub memory_usage: Family<Gauge, 1> = "memory_usage", keys(["node_id"])
+        pub memory_usage: FamilyOf<Gauge, [String; 1]> = "memory_usage", keys(["node_id"])
             => asks("Which node is running out of memory?"), titled("Memory"), combined(Combine::Max), headline(), shown_in(PanelUnit::Ratio),
                plots(as_fraction("node_memory_usage"), ""),
                alert(Alert::when_beyond("NodeMemoryHigh", as_fraction("node_memory_usage"), Bound::Above(0.9))
@@ -59,7 +59,7 @@ bundle! {
                    .description("{{ $value | humanizePercentage }} of the node's memory is in use.")
                    .action("Find the process that uses the most."));
         /// Fraction of the node's disk space in use, from 0 to 1.
-        pub disk_usage: Family<Gauge, 1> = "disk_usage", keys(["node_id"])
+        pub disk_usage: FamilyOf<Gauge, [String; 1]> = "disk_usage", keys(["node_id"])
             => asks("Which node's disk is filling up?"), titled("Disk"), combined(Combine::Max), headline(), shown_in(PanelUnit::Ratio),
                plots(as_fraction("node_disk_usage"), ""),
                alert(Alert::when_beyond("NodeDiskFull", as_fraction("node_disk_usage"), Bound::Above(0.85))
@@ -75,7 +75,7 @@ bundle! {
                    .description("The node reports a usage of {{ $value }}, where a fraction from 0 to 1 is expected, so it is read as a percentage. A usage above 100 is not checked.")
                    .action("If it is a percentage, divide it by 100 before exporting it."));
         /// Bytes that the node received and sent.
-        pub network_io: Family<Counter, 2> =
+        pub network_io: FamilyOf<Counter, [String; 2]> =
             "network_io_bytes_total", unit(Unit::Bytes), keys(["node_id", "direction"])
             => asks("How much does each node send and receive?"), titled("Network");
     }

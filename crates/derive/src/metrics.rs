@@ -6,8 +6,7 @@ use quote::{ToTokens as _, quote, quote_spanned};
 use syn::ext::IdentExt as _;
 use syn::spanned::Spanned as _;
 use syn::{
-    Data, DataStruct, DeriveInput, Error, Expr, ExprLit, Field, Fields, GenericArgument, Ident,
-    Lit, LitStr, PathArguments, Result, Type,
+    Data, DataStruct, DeriveInput, Error, Expr, ExprLit, Field, Fields, Ident, Lit, LitStr, Result,
 };
 
 const STRUCT_KEYS: &[&str] = &["prefix", "suffixes", "title", "crate"];
@@ -23,9 +22,6 @@ const FIELD_KEYS: &[&str] = &[
     "quantiles",
     "window",
 ];
-
-/// The primitive types that are usual as labels.
-const PRIMITIVES: &[&str] = &["bool", "u8", "u16", "u32", "u64", "usize", "i32", "i64"];
 
 pub(crate) fn expand(input: &DeriveInput) -> Result<TokenStream> {
     let name = &input.ident;
@@ -70,7 +66,6 @@ pub(crate) fn expand(input: &DeriveInput) -> Result<TokenStream> {
         if let Some(name) = attributes.get("name").map_or(Some(&own_name), as_literal) {
             check_name(name, "metric name", prefix.is_some())?;
         }
-        checks.extend(check_family(ty));
         checks.push(check(identifier, descriptions.len()));
         descriptions.push(describe(field, identifier, &attributes, &private)?);
         let as_field = quote!(<#ty as #private::MetricField>);
@@ -261,42 +256,6 @@ fn check_bucket_arguments(list: &Expr) -> Result<()> {
         _ => return Ok(()),
     };
     Err(Error::new_spanned(call, message))
-}
-
-/// For a field such as `Family<Counter, MyLabels>`, returns code that says to write `FamilyOf`,
-/// unless `Family` is an alias that accepts a type there. See the engine's `FamilyProbe`.
-fn check_family(ty: &Type) -> Option<TokenStream> {
-    let Type::Path(written) = ty else { return None };
-    let mut family = written.path.clone();
-    let last = family.segments.last_mut().filter(|last| last.ident == "Family")?;
-    let PathArguments::AngleBracketed(list) = std::mem::take(&mut last.arguments) else {
-        return None;
-    };
-    let GenericArgument::Type(labels) = list.args.get(1)? else { return None };
-    if let Type::Path(labels) = labels {
-        // A constant looks like a type, except for its capitals.
-        let name = labels.path.segments.last()?.ident.to_string();
-        let is_primitive = PRIMITIVES.contains(&name.as_str());
-        let is_camel_case =
-            name.starts_with(char::is_uppercase) && name.contains(char::is_lowercase);
-        if !is_primitive && !is_camel_case {
-            return None;
-        }
-    } else if !matches!(labels, Type::Tuple(_) | Type::Reference(_)) {
-        return None;
-    }
-    Some(quote_spanned! {generated_at(ty.span())=>
-        const _: fn() = || {
-            use __private::AnyFamily as _;
-            fn __field() -> #ty {
-                ::core::unreachable!()
-            }
-            let _ = |__family| {
-                let #family { .. } = __family;
-                __private::FamilyProbe(__family).check(__field);
-            };
-        };
-    })
 }
 
 fn option(value: Option<TokenStream>) -> TokenStream {

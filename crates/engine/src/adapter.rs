@@ -16,12 +16,13 @@ pub use crate::record::builder::{copied_counter, hidden_if, register_slot};
 pub use crate::record::current_trace::{
     TraceIds, current_trace, has_trace_source, set_trace_source,
 };
-pub use crate::record::family::dynamic::origin_of;
 pub use crate::record::family::kept::Kept;
 pub use crate::record::family::lookup::record_duration_with_exemplar;
+pub use crate::record::family::of::origin_of;
 pub use crate::record::lease::{Lease, LeasedBuckets};
 pub use crate::record::outlet::{CounterOutlet, HistogramOutlet};
 pub use crate::record::stages::list_if_slow;
+pub use crate::record::timing::nanoseconds_of;
 pub use crate::registry::amendments::{Amendments, add_amending_collector};
 pub use crate::registry::attached::{attached, attached_to_root};
 pub use crate::registry::carried::{Carried, carried, carrying};

@@ -15,8 +15,8 @@ use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 use tachometer::{
-    Counter, EnumFamily, Family, FloatCounter, FloatFamily, Gauge, Histogram, ManualClock,
-    Precision, Registry, StateSet, Unit, UpDownCounter, group,
+    Counter, EnumFamily, FamilyOf, FloatCounter, Gauge, Histogram, ManualClock, Precision,
+    Registry, StateSet, Unit, UpDownCounter, group,
 };
 use test_support::{manual_engine_with_clock, run_isolated};
 
@@ -28,14 +28,15 @@ tachometer::labels! {
 static CALLS: Counter = Counter::new("alloc_calls_total", "Allocations.");
 static SIZES: Histogram = Histogram::new("alloc_bytes", "Sizes.").unit(Unit::Bytes);
 static BY_SIZE: EnumFamily<Counter, Size> = EnumFamily::new("alloc_by_size_total", "By size.");
-static BY_TEXT: Family<Counter, 1> = Family::new("alloc_by_text_total", "By text.", ["text"]);
+static BY_TEXT: FamilyOf<Counter, [String; 1]> =
+    FamilyOf::new("alloc_by_text_total", "By text.").keys(&["text"]);
 
 /// Whether the allocator records in the four metrics above, and counts in `ALLOCATIONS`.
 static IS_ENABLED: AtomicBool = AtomicBool::new(false);
 static ALLOCATIONS: AtomicU64 = AtomicU64::new(0);
 /// Metrics for the test in which the allocator also reads a value: a family that gains 0.5 for each
 /// allocation, a count of allocations, and a gauge that is set to that count.
-static READING_METRICS: OnceLock<(FloatFamily<FloatCounter>, UpDownCounter, Gauge)> =
+static READING_METRICS: OnceLock<(FamilyOf<FloatCounter, Vec<String>>, UpDownCounter, Gauge)> =
     OnceLock::new();
 
 /// An allocator that records its allocations in metrics.
@@ -150,20 +151,23 @@ static CURRENT_POOL: AtomicU64 = AtomicU64::new(0);
 fn record_in_every_kind(size: u64) {
     const POOLS: [&str; 4] = ["a", "b", "c", "d"];
     const IDLE_TIMEOUT: Duration = Duration::from_secs(1);
-    static SIZES: Family<Histogram, 1> =
-        Family::new("sizes", "H.", ["pool"]).expire_after(IDLE_TIMEOUT);
-    static TRACED: Family<Histogram, 1> = Family::new("traced", "H.", ["pool"]);
-    static TIMES: Family<Histogram, 1> = Family::new("times_seconds", "H.", ["pool"]);
-    static KEPT: Family<Histogram, 1> = Family::new("kept", "H.", ["pool"]);
-    static OWNED: Family<Counter, 1> = Family::new("owned_total", "H.", ["pool"]);
-    static LIVE: Family<UpDownCounter, 1> = Family::new("live", "H.", ["pool"]);
-    static LAST: Family<Gauge, 1> = Family::new("last", "H.", ["pool"]);
+    static SIZES: FamilyOf<Histogram, [String; 1]> =
+        FamilyOf::new("sizes", "H.").keys(&["pool"]).expire_after(IDLE_TIMEOUT);
+    static TRACED: FamilyOf<Histogram, [String; 1]> = FamilyOf::new("traced", "H.").keys(&["pool"]);
+    static TIMES: FamilyOf<Histogram, [String; 1]> =
+        FamilyOf::new("times_seconds", "H.").keys(&["pool"]);
+    static KEPT: FamilyOf<Histogram, [String; 1]> = FamilyOf::new("kept", "H.").keys(&["pool"]);
+    static OWNED: FamilyOf<Counter, [String; 1]> =
+        FamilyOf::new("owned_total", "H.").keys(&["pool"]);
+    static LIVE: FamilyOf<UpDownCounter, [String; 1]> = FamilyOf::new("live", "H.").keys(&["pool"]);
+    static LAST: FamilyOf<Gauge, [String; 1]> = FamilyOf::new("last", "H.").keys(&["pool"]);
     static BY_ENUM: EnumFamily<Histogram, Size> = EnumFamily::new("by_enum", "H.");
     static TIMED: Histogram = Histogram::new("timed_seconds", "H.").precision(Precision::One);
     static GROUPED: Histogram = Histogram::new("grouped", "H.");
     static LEVEL: Gauge = Gauge::new("level", "H.");
     static STATE: StateSet<Size> = StateSet::new("state", "H.");
-    static REFUSED: Family<Histogram, 1> = Family::new("not a name", "H.", ["pool"]);
+    static REFUSED: FamilyOf<Histogram, [String; 1]> =
+        FamilyOf::new("not a name", "H.").keys(&["pool"]);
 
     let pool = [POOLS[CURRENT_POOL.load(Relaxed) as usize % POOLS.len()]];
     let timer = TIMED.start();
@@ -278,7 +282,8 @@ fn an_allocator_can_read_a_counter_and_record_in_a_float_family() {
     run_isolated(|| {
         let registry = Registry::new();
         let metric = |name| registry.metric(name, "Allocations.");
-        let floats = metric("halves_total").float_counter_family(&["size"]).unwrap();
+        let floats =
+            metric("halves_total").keys(["size"]).family_of::<FloatCounter, Vec<String>>().unwrap();
         let live = metric("live").up_down_counter().unwrap();
         let peak = metric("peak").gauge().unwrap();
         READING_METRICS.set((floats, live, peak)).unwrap();

@@ -37,7 +37,7 @@ use std::cell::RefCell;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::mpsc;
 use std::time::Duration;
-use tachometer::{Counter, Engine, Family, Group, Histogram, Registry, UpDownCounter, group};
+use tachometer::{Counter, Engine, FamilyOf, Group, Histogram, Registry, UpDownCounter, group};
 use test_support::run_isolated;
 use test_support::{causality, conservation, manual_engine, stress_duration};
 
@@ -127,11 +127,12 @@ struct Handles {
     counter: &'static Counter,
     up_down: &'static UpDownCounter,
     histogram: &'static Histogram,
-    family: &'static Family<Counter, 1>,
+    family: &'static FamilyOf<Counter, [String; 1]>,
 }
 
 fn handles(registry: &Registry) -> Handles {
-    let family = registry.metric("by_place_total", "By place.").family(["place"]).unwrap();
+    let family =
+        registry.metric("by_place_total", "By place.").keys(["place"]).family_of().unwrap();
     Handles {
         counter: Box::leak(Box::new(registry.counter("count_total", "Counted.").unwrap())),
         up_down: Box::leak(Box::new(registry.up_down_counter("balance", "Up, down.").unwrap())),

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::naming::Labels;
 use tachometer_engine::{
-    Counter, Definition, Engine, Family, Gauge, Histogram, ManualClock, MetricBuilder, Registry,
+    Counter, Definition, Engine, FamilyOf, Gauge, Histogram, ManualClock, MetricBuilder, Registry,
     Snapshot,
 };
 use test_support::loopback::wait_until;
@@ -56,8 +56,10 @@ impl Fixture {
 /// Fills a store with short-lived series, and `gauge_count` permanent gauges that keep changing.
 fn fill_store(max_bytes: usize, snapshot_count: u64, gauge_count: usize) -> Store {
     let fixture = Fixture::new();
-    let counters: Family<Counter, 1> = fixture.expiring("work_total", 7).family(["key"]).unwrap();
-    let sizes: Family<Histogram, 1> = fixture.expiring("size", 7).family(["key"]).unwrap();
+    let counters: FamilyOf<Counter, [String; 1]> =
+        fixture.expiring("work_total", 7).keys(["key"]).family_of().unwrap();
+    let sizes: FamilyOf<Histogram, [String; 1]> =
+        fixture.expiring("size", 7).keys(["key"]).family_of().unwrap();
     fixture.metric("still", 0).gauge().unwrap().set(1.0);
     let gauge = |index: usize| fixture.metric("level", index).gauge().unwrap();
     let changing_gauges: Vec<Gauge> = (0..gauge_count).map(gauge).collect();
@@ -163,7 +165,8 @@ fn staged_scalars_are_read_like_flushed_ones() {
     let gauge =
         |index: usize| fixture.metric(["level", "noise"][index % 2], index).gauge().unwrap();
     let gauges: Vec<Gauge> = (0..100).map(gauge).collect();
-    let late: Family<Counter, 1> = fixture.expiring("late_total", 3).family(["key"]).unwrap();
+    let late: FamilyOf<Counter, [String; 1]> =
+        fixture.expiring("late_total", 3).keys(["key"]).family_of().unwrap();
     let mut store = Store::new(&[(1_000, 600_000), (15_000, 3_600_000)], 64 << 20);
     // The expected time and values of each snapshot.
     let mut snapshots: Vec<(i64, Vec<f64>)> = Vec::new();
@@ -226,7 +229,8 @@ fn deferred_histograms_are_read_like_flushed_ones() {
     let fixture = Fixture::new();
     let size = |index: usize| fixture.metric("size", index).histogram().unwrap();
     let sizes: Vec<Histogram> = (0..10).map(size).collect();
-    let late: Family<Counter, 1> = fixture.expiring("late_total", 3).family(["key"]).unwrap();
+    let late: FamilyOf<Counter, [String; 1]> =
+        fixture.expiring("late_total", 3).keys(["key"]).family_of().unwrap();
     let mut store = Store::new(&[(1_000, 300_000), (15_000, 7_200_000)], 64 << 20);
     let mut snapshots = Vec::new();
     let mut staged_snapshots = 0;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tachometer_engine::declare::Bundle;
 use tachometer_engine::limits::MAX_LABEL_VALUE_BYTES;
 use tachometer_engine::{
-    Combine, Counter, Family, Gauge, Histogram, LabelEnum as _, Precision, Unit,
+    Combine, Counter, FamilyOf, Gauge, Histogram, LabelEnum as _, Precision, Unit,
 };
 use tachometer_support::input::text::truncate;
 use tachometer_support::limits::{MAX_SOURCES, SOURCE_SERIES_IDLE};
@@ -21,26 +21,26 @@ tachometer_engine::bundle! {
     pub(super) struct Sources("tachometer_source_") {
         "Sources":
         /// Whether the last poll of a source succeeded: 1 or 0.
-        up: Family<Gauge, 1> = "up", keys(["source"]), limit(MAX_SERIES), expire_after(SOURCE_SERIES_IDLE)
+        up: FamilyOf<Gauge, [String; 1]> = "up", keys(["source"]), limit(MAX_SERIES), expire_after(SOURCE_SERIES_IDLE)
             => combined(Combine::Min);
         /// Time since the last successful poll of a source.
-        age: Family<Gauge, 1> = "age_seconds",
+        age: FamilyOf<Gauge, [String; 1]> = "age_seconds",
             unit(Unit::Seconds), keys(["source"]), limit(MAX_SERIES), expire_after(SOURCE_SERIES_IDLE);
         /// Series that a source currently exports.
-        series: Family<Gauge, 1> = "series", keys(["source"]), limit(MAX_SERIES), expire_after(SOURCE_SERIES_IDLE);
+        series: FamilyOf<Gauge, [String; 1]> = "series", keys(["source"]), limit(MAX_SERIES), expire_after(SOURCE_SERIES_IDLE);
         /// Duration of a poll, from the request to the end of the response.
-        duration: Family<Histogram, 1> = "poll_duration_seconds",
+        duration: FamilyOf<Histogram, [String; 1]> = "poll_duration_seconds",
             unit(Unit::Nanoseconds), precision(Precision::One),
             keys(["source"]), limit(MAX_SERIES), expire_after(SOURCE_SERIES_IDLE);
         /// Polls of a source.
-        polls: Family<Counter, 1> = "polls_total", keys(["source"]), limit(MAX_SERIES), expire_after(SOURCE_SERIES_IDLE);
+        polls: FamilyOf<Counter, [String; 1]> = "polls_total", keys(["source"]), limit(MAX_SERIES), expire_after(SOURCE_SERIES_IDLE);
         /// Failed polls, by reason.
-        failures: Family<Counter, 2> = "failures_total",
+        failures: FamilyOf<Counter, [String; 2]> = "failures_total",
             keys(["source", "reason"]), limit(MAX_SERIES * REASONS.len()), expire_after(SOURCE_SERIES_IDLE);
         /// 1 while the last poll of a source failed or was partly invalid; a label has the error.
-        problem: Family<Gauge, 2> = "problem", keys(["source", "problem"]), limit(MAX_SERIES);
+        problem: FamilyOf<Gauge, [String; 2]> = "problem", keys(["source", "problem"]), limit(MAX_SERIES);
         /// Dropped series and unparsable families, by reason.
-        left_out: Family<Counter, 2> = "left_out_total",
+        left_out: FamilyOf<Counter, [String; 2]> = "left_out_total",
             keys(["source", "reason"]), limit(MAX_SERIES * LeftOutReason::VALUES.len()), expire_after(SOURCE_SERIES_IDLE);
     }
 }
@@ -60,13 +60,13 @@ pub(super) struct SourceMetrics {
     polls: Counter,
     /// In the order of [`REASONS`].
     failures: [OnceLock<Counter>; REASONS.len()],
-    failure_family: Family<Counter, 2>,
+    failure_family: FamilyOf<Counter, [String; 2]>,
     /// Indexed by [`LeftOutReason`].
     left_out: [OnceLock<Counter>; LeftOutReason::VALUES.len()],
-    left_out_family: Family<Counter, 2>,
+    left_out_family: FamilyOf<Counter, [String; 2]>,
     /// The name of the source.
     name: String,
-    problem_family: Family<Gauge, 2>,
+    problem_family: FamilyOf<Gauge, [String; 2]>,
     /// The message and the gauge of the current problem. Dropping the gauge removes its series.
     problem: Option<(String, Gauge)>,
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use arbitrary::Arbitrary;
 use tachometer::{
-    Buckets, Counter, Engine, Error, Family, Gauge, Histogram, Kind, ManualClock, MetricBuilder,
+    Buckets, Counter, Engine, Error, FamilyOf, Gauge, Histogram, Kind, ManualClock, MetricBuilder,
     Registry, Snapshot, TextEncoder, Unit, UpDownCounter, limits,
 };
 
@@ -241,7 +241,7 @@ impl Metric {
                 }
             }
             Type::Family => {
-                let family: Family<Counter, 1> = metric.family([KEY])?;
+                let family: FamilyOf<Counter, [String; 1]> = metric.keys([KEY]).family_of()?;
                 for value in self.member_label_values() {
                     // Use `handle` instead of `at`, which would leak a thread-local lookup table
                     // for this family.

@@ -4,7 +4,7 @@ use super::plan::{Amount, Metric};
 use crate::naive::precision;
 use std::collections::BTreeMap;
 use std::time::Duration;
-use tachometer::{Counter, EnumFamily, Family, Gauge, Group, Histogram, Registry, UpDownCounter};
+use tachometer::{Counter, EnumFamily, FamilyOf, Gauge, Group, Histogram, Registry, UpDownCounter};
 
 tachometer::labels! {
     pub enum Outcome("outcome") { Ok = "ok", Late = "late", Lost = "lost" }
@@ -67,10 +67,10 @@ pub enum Handle {
 /// A family with dynamic labels, of any type.
 #[derive(Debug)]
 enum DynamicFamily {
-    Counter(Family<Counter, 1>),
-    UpDown(Family<UpDownCounter, 2>),
-    Gauge(Family<Gauge, 1>),
-    Histogram(Family<Histogram, 1>),
+    Counter(FamilyOf<Counter, [String; 1]>),
+    UpDown(FamilyOf<UpDownCounter, [String; 2]>),
+    Gauge(FamilyOf<Gauge, [String; 1]>),
+    Histogram(FamilyOf<Histogram, [String; 1]>),
 }
 
 /// The metrics of one registry. Each is registered on first use.
@@ -177,12 +177,12 @@ impl DynamicFamily {
             metric = metric.expire_after(idle);
         }
         match index {
-            2 => DynamicFamily::UpDown(metric.family(["peer", "kind"]).expect("valid")),
-            3 => DynamicFamily::Gauge(metric.family(["peer"]).expect("valid")),
+            2 => DynamicFamily::UpDown(metric.keys(["peer", "kind"]).family_of().expect("valid")),
+            3 => DynamicFamily::Gauge(metric.keys(["peer"]).family_of().expect("valid")),
             4 => DynamicFamily::Histogram(
-                metric.precision(precision(1)).family(["peer"]).expect("valid"),
+                metric.precision(precision(1)).keys(["peer"]).family_of().expect("valid"),
             ),
-            _ => DynamicFamily::Counter(metric.family(["peer"]).expect("valid")),
+            _ => DynamicFamily::Counter(metric.keys(["peer"]).family_of().expect("valid")),
         }
     }
 

@@ -15,7 +15,7 @@ use std::hint::black_box;
 use std::sync::Barrier;
 
 use hashbrown::HashTable;
-use tachometer::{Counter, EnumFamily, Family, Histogram, Registry, Unit, group, labels};
+use tachometer::{Counter, EnumFamily, FamilyOf, Histogram, Registry, Unit, group, labels};
 
 use super::lower_bound::{in_critical_section, with_cells};
 use super::measure::{Benchmark, Row, Work, allocation_count, time_calls};
@@ -392,9 +392,10 @@ fn family_enum(rounds: u32, registry: &Registry) -> Row {
 fn family_dynamic(rounds: u32, registry: &Registry) -> Row {
     let names: Vec<[String; 2]> =
         (0..100).map(|i| [format!("peer-{}", i % 10), format!("topic-{}", i / 10)]).collect();
-    let family: Family<Counter, 2> = registry
+    let family: FamilyOf<Counter, [String; 2]> = registry
         .metric("bench_dynamic_total", "By two strings.")
-        .family(["peer", "topic"])
+        .keys(["peer", "topic"])
+        .family_of()
         .expect("the same definition each time");
     let values = |i: usize| {
         let [peer, topic] = &names[i % 100];

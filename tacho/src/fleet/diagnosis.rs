@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use parking_lot::Mutex;
 use tachometer::health::DiagnosisReport;
 use tachometer::source::{SampleKind, Samples};
-use tachometer::{Combine, Family, Gauge, Registry};
+use tachometer::{Combine, FamilyOf, Gauge, Registry};
 use tachometer_engine::adapter::{declare_combination, giving_way};
 
 use crate::terminal;
@@ -25,7 +25,7 @@ pub struct DiagnosisSeries {
 #[derive(Debug, Default)]
 struct Exported {
     /// Registered with the first diagnosis, by when the targets' metrics are usually known.
-    family: Option<Family<Gauge, 3>>,
+    family: Option<FamilyOf<Gauge, [String; 3]>>,
     labels: BTreeSet<[String; 3]>,
 }
 
@@ -47,7 +47,7 @@ impl DiagnosisSeries {
                 && family.series.iter().all(|sample| has_cause(&sample.labels))
         });
         if !is_shared && let Some(Exported { family, .. }) = self.exported.lock().take() {
-            family.iter().for_each(Family::unregister);
+            family.iter().for_each(FamilyOf::unregister);
             terminal::log_line(format_args!(
                 "the diagnosis is not exported, because target {target} has its own metric {NAME}; \
                  to get it, rename that metric"
@@ -62,7 +62,12 @@ impl DiagnosisSeries {
         if family.is_none() && !diagnoses.is_empty() {
             declare_combination(&self.registry, NAME, Combine::Max);
             // A metric that gives way fails only at the limit on metrics, which the engine reports.
-            *family = self.registry.metric(NAME, HELP).family(["node", "instance", "cause"]).ok();
+            *family = self
+                .registry
+                .metric(NAME, HELP)
+                .keys(["node", "instance", "cause"])
+                .family_of()
+                .ok();
         }
         let Some(family) = family else { return };
         let current = diagnoses.iter().map(|diagnosis| {

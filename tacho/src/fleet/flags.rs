@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use tachometer::limits::MAX_FAMILY_LIMIT;
-use tachometer::{Combine, Family, Gauge, Registry};
+use tachometer::{Combine, FamilyOf, Gauge, Registry};
 use tachometer_engine::adapter::{declare_combination, giving_way};
 
 #[derive(Debug)]
 pub(super) struct Flags {
-    family: Family<Gauge, 1>,
+    family: FamilyOf<Gauge, [String; 1]>,
     raised: BTreeMap<String, Gauge>,
 }
 
@@ -20,7 +20,8 @@ impl Flags {
     ) -> Result<Self, tachometer::Error> {
         declare_combination(registry, name, Combine::Max);
         let registry = giving_way(registry);
-        let family = registry.metric(name, help).limit(MAX_FAMILY_LIMIT).family(["instance"])?;
+        let family =
+            registry.metric(name, help).limit(MAX_FAMILY_LIMIT).keys(["instance"]).family_of()?;
         Ok(Self { family, raised: BTreeMap::new() })
     }
 

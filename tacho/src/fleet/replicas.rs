@@ -11,7 +11,7 @@ use tachometer::catalogue::raft::NodeState;
 use tachometer::limits::MAX_FAMILY_LIMIT;
 use tachometer::query::InstantSample;
 use tachometer::source::{SourceError, SourceStatus};
-use tachometer::{Combine, Family, Gauge, Registry, Snapshot, Value};
+use tachometer::{Combine, FamilyOf, Gauge, Registry, Snapshot, Value};
 use tachometer_engine::adapter::declare_combination;
 
 use super::relayed::AGE;
@@ -26,10 +26,10 @@ pub const METRICS: [&str; 4] =
 /// The targets that are Raft nodes.
 #[derive(Debug)]
 pub struct Replicas {
-    node: Family<Gauge, 2>,
-    redundant: Family<Gauge, 1>,
-    failure: Family<Gauge, 1>,
-    failed_scrapes: Family<Gauge, 1>,
+    node: FamilyOf<Gauge, [String; 2]>,
+    redundant: FamilyOf<Gauge, [String; 1]>,
+    failure: FamilyOf<Gauge, [String; 1]>,
+    failed_scrapes: FamilyOf<Gauge, [String; 1]>,
     targets: BTreeMap<String, RaftTarget>,
 }
 
@@ -72,19 +72,19 @@ impl Replicas {
         let metric = |name, help| registry.metric(name, help).limit(MAX_FAMILY_LIMIT);
         Ok(Replicas {
             node: metric("fleet_target_node", "1 for each Raft ID that a target had at its last successful scrape.")
-                .family(["instance", "node"])?,
+                .keys(["instance", "node"]).family_of()?,
             redundant: metric(
                 "fleet_target_redundant",
                 "Whether a target is a Raft node whose loss another voter would report: 1 or 0.",
             )
-            .family(["instance"])?,
+            .keys(["instance"]).family_of()?,
             failure: metric(
                 "fleet_target_failure",
                 "Why the last scrape failed: 0 it did not, 1 connection refused or closed, 2 no response, 3 otherwise.",
             )
-            .family(["instance"])?,
+            .keys(["instance"]).family_of()?,
             failed_scrapes: metric("fleet_target_failed_scrapes", "Scrapes that have failed in a row.")
-                .family(["instance"])?,
+                .keys(["instance"]).family_of()?,
             targets: BTreeMap::new(),
         })
     }

@@ -15,7 +15,7 @@ use anyhow::{Context, bail, ensure};
 use tachometer::testing::artifact::Fact;
 use tachometer::testing::{Random, Values};
 use tachometer::{
-    Counter, Engine, Error, Family, Histogram, Registry, Snapshot, UpDownCounter, group,
+    Counter, Engine, Error, FamilyOf, Histogram, Registry, Snapshot, UpDownCounter, group,
 };
 use tachometer_support::sync::Mutex;
 
@@ -50,7 +50,7 @@ struct Handles {
     /// Each batch adds its payload to this counter and subtracts it again.
     balance: UpDownCounter,
     sizes: Histogram,
-    by_peer: Family<Counter, 1>,
+    by_peer: FamilyOf<Counter, [String; 1]>,
 }
 
 /// The totals that the threads count independently of the engine.
@@ -87,7 +87,7 @@ impl Handles {
             )?,
             sizes: registry
                 .histogram("soak_size", "Sizes drawn from a log-normal distribution.")?,
-            by_peer: by_peer.family(["peer"])?,
+            by_peer: by_peer.keys(["peer"]).family_of()?,
         })
     }
 

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tachometer::{
-    Counter, Engine, EnumFamily, Family, Histogram, HistogramSnapshot, Precision, Registry,
+    Counter, Engine, EnumFamily, FamilyOf, Histogram, HistogramSnapshot, Precision, Registry,
     Snapshot, UpDownCounter, group, labels,
 };
 
@@ -36,8 +36,8 @@ pub struct Metrics {
     histograms: [Histogram; 3],
     sides: EnumFamily<Counter, (Side, Size)>,
     side_sizes: EnumFamily<Histogram, Side>,
-    peers: Family<Counter, 2>,
-    peer_sizes: Family<Histogram, 1>,
+    peers: FamilyOf<Counter, [String; 2]>,
+    peer_sizes: FamilyOf<Histogram, [String; 1]>,
 }
 
 const COUNTERS: [&str; 3] = ["a_total", "b_total", "c_total"];
@@ -55,8 +55,16 @@ impl Metrics {
             histograms: [0, 1, 2].map(|i| histogram(i).histogram().unwrap()),
             sides: registry.metric("sides_total", "By side and size.").enum_family().unwrap(),
             side_sizes: registry.metric("side_sizes", "By side.").enum_family().unwrap(),
-            peers: registry.metric("peers_total", "By peer.").family(["peer", "kind"]).unwrap(),
-            peer_sizes: registry.metric("peer_sizes", "By peer.").family(["peer"]).unwrap(),
+            peers: registry
+                .metric("peers_total", "By peer.")
+                .keys(["peer", "kind"])
+                .family_of()
+                .unwrap(),
+            peer_sizes: registry
+                .metric("peer_sizes", "By peer.")
+                .keys(["peer"])
+                .family_of()
+                .unwrap(),
         }
     }
 }

@@ -249,7 +249,7 @@ pub fn edge_case_registry() -> Registry {
     registry.up_down_counter("low", "The lowest.").unwrap().add(i64::MIN);
     registry.up_down_counter("negative", "Below zero.").unwrap().add(-17);
     let metric = registry.metric("spent_seconds_total", "Time.").unit(Unit::Nanoseconds);
-    metric.counter().unwrap().add(2_500_000_001);
+    metric.counter().unwrap().add(2_500_000_001_u64);
     let gauges = [
         ("ratio", 0.625),
         ("tiny", 5e-324),

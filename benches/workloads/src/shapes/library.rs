@@ -4,7 +4,7 @@
 //! A group is a set of series with the same label values. A step updates each series of one group.
 
 use super::Shape;
-use tachometer::{Counter, Engine, Family, Gauge, Histogram, Metric, Registry, Unit};
+use tachometer::{Counter, Engine, FamilyOf, Gauge, Histogram, Metric, Registry, Unit};
 
 /// The names of the counter families.
 pub const COUNTERS: [&str; 3] = ["a_total", "b_total", "c_total"];
@@ -127,15 +127,25 @@ impl Metrics for Nothing {
 #[derive(Debug)]
 pub struct Tachometer {
     engine: Engine,
-    families: StepMetrics<Family<Counter, 2>, Family<Histogram, 2>, Family<Gauge, 2>>,
+    families: StepMetrics<
+        FamilyOf<Counter, [String; 2]>,
+        FamilyOf<Histogram, [String; 2]>,
+        FamilyOf<Gauge, [String; 2]>,
+    >,
 }
 
 /// The message for `expect`.
 const VALID: &str = "the names and labels are valid";
 
-fn family<M: Metric>(registry: &Registry, name: &str, unit: Unit) -> Family<M, 2> {
+fn family<M: Metric>(registry: &Registry, name: &str, unit: Unit) -> FamilyOf<M, [String; 2]> {
     // The limit on series exceeds the number of groups in the largest shape.
-    registry.metric(name, "A metric.").unit(unit).limit(20_000).family(LABELS).expect(VALID)
+    registry
+        .metric(name, "A metric.")
+        .unit(unit)
+        .limit(20_000)
+        .keys(LABELS)
+        .family_of()
+        .expect(VALID)
 }
 
 impl Library for Tachometer {

@@ -134,7 +134,7 @@ use std::time::Duration;
 use tachometer_catalogue::event_store::{ControlPlaneMetrics, EventStoreMetrics};
 use tachometer_engine::adapter::origin_of;
 use tachometer_engine::diagnostics::{Level, log_message};
-use tachometer_engine::{Counter, Error, Family, Histogram, Registry, Unit, UpDownCounter};
+use tachometer_engine::{Counter, Error, FamilyOf, Histogram, Registry, Unit, UpDownCounter};
 
 /// A function that finds a request's route template in its extensions.
 pub type RouteOf = for<'a> fn(&'a Extensions) -> Option<&'a str>;
@@ -187,12 +187,13 @@ impl HttpLayer {
         let dropped = registry.metric("http_requests_dropped_total", help);
         let grpc = registry.metric("http_grpc_responses_total", "gRPC calls by status code.");
         let requests =
-            registry.metric("http_requests_total", "Completed requests.").family(keys)?;
-        let durations = Durations::ByStatus(durations.unit(Unit::Nanoseconds).family(keys)?);
+            registry.metric("http_requests_total", "Completed requests.").keys(keys).family_of()?;
+        let durations =
+            Durations::ByStatus(durations.unit(Unit::Nanoseconds).keys(keys).family_of()?);
         Ok(Self::with_series(Series {
             in_flight: Some(in_flight),
-            dropped: dropped.family(["method", "route", "reason"])?,
-            grpc: Some(grpc.family(["route", "code"])?),
+            dropped: dropped.keys(["method", "route", "reason"]).family_of()?,
+            grpc: Some(grpc.keys(["route", "code"]).family_of()?),
             judged: Some(JudgedSeries::of_service(registry)?),
             ..Series::new(requests, durations)
         }))
@@ -211,17 +212,20 @@ impl HttpLayer {
     /// let registry = Registry::new();
     /// let requests = registry
     ///     .metric("shop_requests_total", "Completed requests.")
-    ///     .family(["verb", "page", "code"])?;
+    ///     .keys(["verb", "page", "code"]).family_of()?;
     /// let durations = registry
     ///     .metric("shop_request_seconds", "Time to respond.")
     ///     .unit(Unit::Nanoseconds)
-    ///     .family(["verb", "page"])?;
+    ///     .keys(["verb", "page"]).family_of()?;
     /// let in_flight = registry.up_down_counter("shop_requests", "Requests in progress.")?;
     /// let layer = HttpLayer::recording(&requests, &durations).in_flight(&in_flight);
     /// # let _ = layer;
     /// # Ok::<(), tachometer::Error>(())
     /// ```
-    pub fn recording(requests: &Family<Counter, 3>, durations: &Family<Histogram, 2>) -> HttpLayer {
+    pub fn recording(
+        requests: &FamilyOf<Counter, [String; 3]>,
+        durations: &FamilyOf<Histogram, [String; 2]>,
+    ) -> HttpLayer {
         Self::with_series(Series::new(requests.clone(), Durations::ByRoute(durations.clone())))
     }
 

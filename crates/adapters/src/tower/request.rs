@@ -15,7 +15,7 @@ use std::task::Poll;
 use std::time::Duration;
 use tachometer_engine::adapter::record_duration_with_exemplar;
 use tachometer_engine::adapter::refs::Ref;
-use tachometer_engine::{Counter, Family, Histogram, LabelSet, Lookup, Stamp};
+use tachometer_engine::{Counter, FamilyOf, Histogram, LookupOf, Stamp};
 use tachometer_support::own_requests::{self, OwnResponse};
 
 /// The percentage of its `grpc-timeout` after which a cancelled call has exceeded its deadline. The client's
@@ -408,12 +408,12 @@ impl InFlightRequest {
     }
 
     /// Counts the request in `counters`, and records its duration.
-    fn record(&self, counters: &Family<Counter, 3>, status: &str, elapsed_ns: u64) {
+    fn record(&self, counters: &FamilyOf<Counter, [String; 3]>, status: &str, elapsed_ns: u64) {
         let (route, duration) = (&*self.route, Duration::from_nanos(elapsed_ns));
-        let labels = LabelSet::new([route.method, &route.name, status]);
-        counters.at_set(&labels).inc();
+        let labels = [route.method, &route.name, status];
+        counters.at(labels).inc();
         match &route.series.durations {
-            Durations::ByStatus(family) => self.record_duration(family.at_set(&labels), duration),
+            Durations::ByStatus(family) => self.record_duration(family.at(labels), duration),
             Durations::ByRoute(family) => {
                 self.record_duration(family.at([route.method, &route.name]), duration)
             }
@@ -431,7 +431,7 @@ impl InFlightRequest {
     #[inline]
     fn record_duration<const N: usize>(
         &self,
-        series: Lookup<'_, Histogram, N>,
+        series: LookupOf<'_, Histogram, [String; N]>,
         duration: Duration,
     ) {
         match self.trace.and_then(TraceContext::exemplar) {

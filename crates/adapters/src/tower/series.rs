@@ -8,7 +8,7 @@ use tachometer_catalogue::http::HttpMetrics;
 use tachometer_engine::adapter::{attached, configured_family_limit, giving_way, origin_of};
 use tachometer_engine::limits::DEFAULT_FAMILY_LIMIT;
 use tachometer_engine::{
-    Counter, Error, Family, Histogram, MetricBuilder, Registry, UpDownCounter, WeakRegistry,
+    Counter, Error, FamilyOf, Histogram, MetricBuilder, Registry, UpDownCounter, WeakRegistry,
 };
 
 /// What a request has meant for its client.
@@ -54,13 +54,13 @@ impl Outcome {
 #[derive(Clone)]
 pub(super) struct Series {
     /// Labelled by method, route and status.
-    pub(super) requests: Family<Counter, 3>,
+    pub(super) requests: FamilyOf<Counter, [String; 3]>,
     pub(super) durations: Durations,
     pub(super) in_flight: Option<UpDownCounter>,
     /// Labelled by method, route and the reason for the drop.
-    pub(super) dropped: Family<Counter, 3>,
+    pub(super) dropped: FamilyOf<Counter, [String; 3]>,
     /// Labelled by route and gRPC status code.
-    pub(super) grpc: Option<Family<Counter, 2>>,
+    pub(super) grpc: Option<FamilyOf<Counter, [String; 2]>>,
     pub(super) judged: Option<JudgedSeries>,
     pub(super) identity: Arc<Identity>,
     /// The registry's limit on the series of a family.
@@ -79,13 +79,13 @@ pub(super) struct Identity {
 /// also has the status.
 #[derive(Clone)]
 pub(super) enum Durations {
-    ByStatus(Family<Histogram, 3>),
-    ByRoute(Family<Histogram, 2>),
+    ByStatus(FamilyOf<Histogram, [String; 3]>),
+    ByRoute(FamilyOf<Histogram, [String; 2]>),
 }
 
 impl Series {
     /// Returns series that count dropped requests among `requests`, and have nothing optional.
-    pub(super) fn new(requests: Family<Counter, 3>, durations: Durations) -> Series {
+    pub(super) fn new(requests: FamilyOf<Counter, [String; 3]>, durations: Durations) -> Series {
         let (identity, family_limit) = match origin_of(&requests) {
             Some((registry, name)) => {
                 (attached(&registry, name, Identity::default), configured_family_limit(&registry))
@@ -102,8 +102,8 @@ impl Series {
 #[derive(Clone)]
 pub(super) struct JudgedSeries {
     pub(super) registry: WeakRegistry,
-    pub(super) outcomes: Family<Counter, 3>,
-    pub(super) overdue: Family<UpDownCounter, 2>,
+    pub(super) outcomes: FamilyOf<Counter, [String; 3]>,
+    pub(super) overdue: FamilyOf<UpDownCounter, [String; 2]>,
 }
 
 impl JudgedSeries {

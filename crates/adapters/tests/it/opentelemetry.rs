@@ -382,7 +382,11 @@ fn a_dropped_registry_is_freed() {
         gauge.build();
         // The second callback owns a family and a weak reference to the registry. Neither may
         // create a reference cycle.
-        let family = registry.metric("by_key", "By key.").family::<Gauge, 1>(["key"]).unwrap();
+        let family = registry
+            .metric("by_key", "By key.")
+            .keys(["key"])
+            .family_of::<Gauge, [String; 1]>()
+            .unwrap();
         let (holder, weak) = (keep_alive_closure(&alive), registry.downgrade());
         registry.before_snapshots(move || {
             holder();

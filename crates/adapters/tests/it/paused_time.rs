@@ -46,7 +46,7 @@ async fn simulate() -> String {
     // Export which events a sampler selects, so that runs differ if the sampler is not repeatable.
     let selected = registry.counter("selected_total", "The sum of the selected events.").unwrap();
     let mut sampler = Sampler::one_in(SAMPLE_INTERVAL);
-    selected.add((0..10_000).filter(|_| sampler.draw().is_some()).sum());
+    selected.add((0..10_000).filter(|_| sampler.draw().is_some()).sum::<u64>());
 
     let snapshot = engine.refresh();
     assert_eq!(snapshot.gauge("calls_oldest_age_seconds"), Ok(5.0));

@@ -204,13 +204,14 @@ async fn own_routes_are_not_judged_even_if_cancelled_or_spawned() {
 #[test]
 fn series_can_be_removed_and_can_expire_under_a_layer() {
     use futures_util::FutureExt as _;
-    use tachometer::{Counter, Family, ManualClock};
+    use tachometer::{Counter, FamilyOf, ManualClock};
     for expires in [false, true] {
         let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
         let engine = test_support::manual_engine_with_clock(&registry, &clock);
         let metric = registry.metric("http_requests_total", "Completed requests.");
         let metric = if expires { metric.expire_after(Duration::from_secs(1)) } else { metric };
-        let requests: Family<Counter, 3> = metric.family(["method", "route", "status"]).unwrap();
+        let requests: FamilyOf<Counter, [String; 3]> =
+            metric.keys(["method", "route", "status"]).family_of().unwrap();
         let respond = service_fn(async |_: Request<()>| Ok::<_, Infallible>(Response::new(())));
         let service = HttpLayer::new(&registry).unwrap().layer(respond);
         for _ in 0..2 {

@@ -144,7 +144,7 @@ impl Check {
         self.report.took = Some(duration);
         if let Some(metrics) = &self.metrics {
             metrics.duration.record_duration(duration);
-            metrics.panics.add(panicked.into());
+            metrics.panics.add(u8::from(panicked));
         }
 
         let timeout = self.timeout;

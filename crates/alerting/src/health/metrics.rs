@@ -7,7 +7,7 @@ use std::collections::HashMap;
 use tachometer_engine::declare::Bundle;
 use tachometer_engine::runtime::{in_scope, register_self_metrics};
 use tachometer_engine::{
-    Combine, Counter, EnumFamily, Error, Family, Gauge, Histogram, Registry, Unit,
+    Combine, Counter, EnumFamily, Error, FamilyOf, Gauge, Histogram, Registry, Unit,
 };
 use tachometer_support::limits::{HEALTH_SERIES_IDLE, MAX_HEALTH_COMPONENTS};
 use tachometer_support::sync::Mutex;
@@ -21,7 +21,7 @@ tachometer_engine::bundle! {
     struct ReportMetrics("tachometer_health_") {
         "Health":
         /// Health of each component: 0 healthy, 1 warning, 2 critical, 3 failing, NaN unknown.
-        state: Family<Gauge, 1> = "state",
+        state: FamilyOf<Gauge, [String; 1]> = "state",
             keys(["component"]), limit(2 * MAX_HEALTH_COMPONENTS), expire_after(HEALTH_SERIES_IDLE)
             => combined(Combine::Max);
         /// Items omitted from the last health report because of a limit.

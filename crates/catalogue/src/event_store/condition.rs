@@ -1,7 +1,7 @@
 //! The log positions and the capacity of an event store. The store sets them, because its counters
 //! do not show them.
 
-use tachometer_engine::{Combine, Family, Gauge, Unit, bundle};
+use tachometer_engine::{Combine, FamilyOf, Gauge, Unit, bundle};
 
 bundle! {
     /// The condition of an event store, which the alerts of the event store's bundle read. Register it with
@@ -13,7 +13,7 @@ bundle! {
         pub log_position: Gauge = "log_position"
             => asks("How far has the log grown?"), titled("Position of the log"), combined(Combine::Max);
         /// Position in the log up to which a projection has processed or skipped every event.
-        pub projection_position: Family<Gauge, 1> = "projection_position", keys(["projection"])
+        pub projection_position: FamilyOf<Gauge, [String; 1]> = "projection_position", keys(["projection"])
             => asks("How far has each projection read?"), titled("Positions of projections"), combined(Combine::Min);
 
         "Capacity":

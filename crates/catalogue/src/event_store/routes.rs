@@ -7,7 +7,7 @@
 use crate::http::OUTCOME_LIMIT;
 use crate::served::{Cancelled, Hanging, Late, RequestSeries, Service, description};
 use std::time::Duration;
-use tachometer_engine::{Counter, Family, UpDownCounter, bundle};
+use tachometer_engine::{Counter, FamilyOf, UpDownCounter, bundle};
 
 /// An ingest is late after this time, which is ten times the latency at which
 /// `HighIngestionLatency` warns.
@@ -41,20 +41,20 @@ bundle! {
         /// Requests by `result`: `ok`, `error`, `late` for the route's latency or a timeout, or `cancelled` before
         /// that. A stream that fails after an `ok` counts again. Mistakes of clients are left out, or are `ignored` once the
         /// route has had a cancellation.
-        pub outcomes: Family<Counter, 3> =
+        pub outcomes: FamilyOf<Counter, [String; 3]> =
             "http_route_outcomes_total", keys(["method", "endpoint", "result"]), limit(OUTCOME_LIMIT)
             => asks("Which endpoints serve their clients?"), titled("Outcomes of requests");
         /// Requests that still have no response after their route's latency. A route without one has no series.
-        pub overdue: Family<UpDownCounter, 2> = "http_route_requests_overdue", keys(["method", "endpoint"])
+        pub overdue: FamilyOf<UpDownCounter, [String; 2]> = "http_route_requests_overdue", keys(["method", "endpoint"])
             => asks("On which endpoints do requests hang?"), titled("Overdue requests to the store");
 
         "Control plane":
         /// Requests to the control plane by `result`, as for the store.
-        pub control_plane_outcomes: Family<Counter, 3> =
+        pub control_plane_outcomes: FamilyOf<Counter, [String; 3]> =
             "control_plane_http_route_outcomes_total", keys(["method", "endpoint", "result"]), limit(OUTCOME_LIMIT)
             => asks("Which endpoints serve their clients?"), titled("Outcomes of control plane requests");
         /// Requests to the control plane that still have no response after their route's latency.
-        pub control_plane_overdue: Family<UpDownCounter, 2> =
+        pub control_plane_overdue: FamilyOf<UpDownCounter, [String; 2]> =
             "control_plane_http_route_requests_overdue", keys(["method", "endpoint"])
             => asks("On which endpoints do requests hang?"), titled("Overdue control plane requests");
     }

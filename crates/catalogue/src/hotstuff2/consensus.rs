@@ -5,7 +5,9 @@ use super::{ParticipationMetrics, limit_by, silence};
 use crate::{increase_5m_query, quantile_query};
 use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
-use tachometer_engine::{Combine, Counter, EnumFamily, Family, Gauge, Histogram, Unit, bundle};
+use tachometer_engine::{
+    Combine, Counter, EnumFamily, FamilyOf, Gauge, Histogram, Timing, Unit, bundle,
+};
 use tachometer_support::late::STALE_AGE;
 
 // After `=>`, methods of `declare::Series` set up each metric's dashboard panel and alerts. `plots`
@@ -46,7 +48,7 @@ bundle! {
         pub block_proposal_duration: Histogram = "block_proposal_duration_seconds", unit(Unit::Nanoseconds)
             => asks("How long does the leader take to propose a block?"), titled("Proposal duration");
         /// Time from a block's insertion to its commit.
-        pub block_commit_duration: Histogram = "block_commit_duration_seconds", unit(Unit::Nanoseconds)
+        pub block_commit_duration: Timing = "block_commit_duration_seconds", unit(Unit::Nanoseconds)
             => asks("How long does a block wait until it is committed?"), titled("Block commit latency"), headline();
         /// Transactions in each committed block.
         pub block_transactions: Histogram = "block_transactions"
@@ -125,7 +127,7 @@ bundle! {
                    .description("This node commits blocks, but no longer votes for them.")
                    .action("Check this node's log and its signing key, and that it is still a validator."));
         /// Votes that this replica received, by phase and validator.
-        pub votes_received: Family<Counter, 2> = "votes_received_total", keys(["phase", "validator"]), limit(limit_by::<VotePhase>())
+        pub votes_received: FamilyOf<Counter, [String; 2]> = "votes_received_total", keys(["phase", "validator"]), limit(limit_by::<VotePhase>())
             => asks("Whose votes are missing?"), titled("Votes received"),
                alert(Alert::when("HotStuffVotesMissing", silence::missing_votes())
                    .hold(Duration::from_secs(3))
@@ -157,7 +159,7 @@ bundle! {
                    .action("Stop the node and preserve its log: it may have committed blocks without agreement.")),
                plots("increase(hotstuff_safety_violations_total[5m])", "{{kind}}");
         /// Protocol violations that a validator's own messages prove, by kind.
-        pub byzantine_behaviors: Family<Counter, 2> = "byzantine_behaviors_total", keys(["kind", "validator"]), limit(limit_by::<ByzantineBehavior>())
+        pub byzantine_behaviors: FamilyOf<Counter, [String; 2]> = "byzantine_behaviors_total", keys(["kind", "validator"]), limit(limit_by::<ByzantineBehavior>())
             => asks("Which validators are misbehaving?"), titled("Byzantine behaviours in 5 minutes"), shown_in(PanelUnit::Number),
                alert(Alert::when_beyond(
                        "HotStuffByzantineBehavior",

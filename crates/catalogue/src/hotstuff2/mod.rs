@@ -57,7 +57,7 @@ pub use storage::StorageMetrics;
 use crate::meaning::{Meaning, Pattern, Role, Topic};
 use tachometer_engine::Unregister as _;
 use tachometer_engine::declare::Bundle;
-use tachometer_engine::{Counter, Error, Family, Histogram, LabelEnum, MetricBuilder, Registry};
+use tachometer_engine::{Counter, Error, FamilyOf, Histogram, LabelEnum, MetricBuilder, Registry};
 
 /// The number of validators or peers for which a family has capacity.
 const MAX_VALIDATORS: usize = 10_000;
@@ -217,7 +217,10 @@ impl HotStuffMetrics {
 
 /// Returns the counters of `node`, one for each value of `L`. The family's first label takes the
 /// values of `L`, and its second label identifies the node.
-fn counters_by<L: LabelEnum>(family: &Family<Counter, 2>, node: &str) -> Box<[Counter]> {
+fn counters_by<L: LabelEnum>(
+    family: &FamilyOf<Counter, [String; 2]>,
+    node: &str,
+) -> Box<[Counter]> {
     L::VALUES.iter().map(|value| family.member([value, node])).collect()
 }
 

@@ -5,7 +5,7 @@ use super::{ConsensusMetrics, ParticipationMetrics, limit_by, silence};
 use crate::quantile_query;
 use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit};
-use tachometer_engine::{Counter, EnumFamily, Family, Gauge, Histogram, Unit, bundle};
+use tachometer_engine::{Counter, EnumFamily, FamilyOf, Gauge, Histogram, Unit, bundle};
 
 // After `=>`, methods of `declare::Series` set up each metric's dashboard panel and alerts. `plots`
 // takes a PromQL query and a legend, which may be empty.
@@ -14,10 +14,10 @@ bundle! {
     pub struct NetworkMetrics("hotstuff_", "HotStuff-2 network"; beside ConsensusMetrics, ParticipationMetrics) {
         "Messages":
         /// Messages submitted for sending, including those that were lost, by kind and peer.
-        pub messages_sent: Family<Counter, 2> = "messages_sent_total", keys(["kind", "peer"]), limit(limit_by::<Message>())
+        pub messages_sent: FamilyOf<Counter, [String; 2]> = "messages_sent_total", keys(["kind", "peer"]), limit(limit_by::<Message>())
             => asks("Which messages are sent to each peer?"), titled("Messages sent");
         /// Messages received, by kind and peer.
-        pub messages_received: Family<Counter, 2> = "messages_received_total", keys(["kind", "peer"]), limit(limit_by::<Message>())
+        pub messages_received: FamilyOf<Counter, [String; 2]> = "messages_received_total", keys(["kind", "peer"]), limit(limit_by::<Message>())
             => asks("Which messages are received, and which peers are silent?"), titled("Messages received"), headline(),
                plots("sum without (kind) (rate(hotstuff_messages_received_total[$window]))", "{{peer}}"),
                alert(Alert::when("HotStuffPeerSilent", silence::silent_peers())
@@ -47,10 +47,10 @@ bundle! {
 
         "Bytes":
         /// Bytes sent, by peer.
-        pub bytes_sent: Family<Counter, 1> = "bytes_sent_total", keys(["peer"])
+        pub bytes_sent: FamilyOf<Counter, [String; 1]> = "bytes_sent_total", keys(["peer"])
             => asks("How much data is sent to each peer?"), titled("Bytes sent"), shown_in(PanelUnit::BytesPerSecond);
         /// Bytes received, by peer.
-        pub bytes_received: Family<Counter, 1> = "bytes_received_total", keys(["peer"])
+        pub bytes_received: FamilyOf<Counter, [String; 1]> = "bytes_received_total", keys(["peer"])
             => asks("How much data does each peer send?"), titled("Bytes received"), shown_in(PanelUnit::BytesPerSecond);
         /// Bandwidth available to this replica in bytes per second, in both directions combined; 0
         /// if unknown.
@@ -80,7 +80,7 @@ bundle! {
                    .plotted_apart("Disconnections, 5-minute average", "Do peers disconnect too often?", PanelUnit::PerSecond)),
                plots("rate(hotstuff_peer_disconnections_total[$window])", "{{reason}}");
         /// Time from sending a message to a peer until its response.
-        pub peer_latency: Family<Histogram, 1> =
+        pub peer_latency: FamilyOf<Histogram, [String; 1]> =
             "peer_latency_seconds", unit(Unit::Nanoseconds), keys(["peer"])
             => asks("Which peer is slow?"), titled("Peer latency"), headline(),
                alert(Alert::when_beyond(

@@ -8,7 +8,7 @@ use crate::served::node_labels;
 use std::time::Duration;
 use tachometer_engine::Combine::{Max, Min};
 use tachometer_engine::declare::{Alert, Severity};
-use tachometer_engine::{Counter, Family, Gauge, Unit, bundle};
+use tachometer_engine::{Counter, FamilyOf, Gauge, Unit, bundle};
 
 /// The values of `hotstuff_validator_state` and `hotstuff_own_state`. If several apply, the highest
 /// is reported.
@@ -157,11 +157,11 @@ bundle! {
 
         "Validators":
         /// A validator's share of the voting power.
-        pub power: Family<Gauge, 1> = "validator_power_ratio", unit(Unit::Ratio), keys(["validator"]), limit(MAX_VALIDATORS)
+        pub power: FamilyOf<Gauge, [String; 1]> = "validator_power_ratio", unit(Unit::Ratio), keys(["validator"]), limit(MAX_VALIDATORS)
             => asks("How is the voting power divided?"), titled("Voting power"), combined(Max);
         /// What a validator does: 0 active, 1 misbehaves, 2 misses its proposals, 3 misses many votes,
         /// 4 does not vote, 5 fails so many views that nothing is committed.
-        pub state: Family<Gauge, 1> = "validator_state", keys(["validator"]), limit(MAX_VALIDATORS)
+        pub state: FamilyOf<Gauge, [String; 1]> = "validator_state", keys(["validator"]), limit(MAX_VALIDATORS)
             => asks("Which validators do not take part?"), titled("Participation"), combined(Max), states(STATES),
                alert(Alert::when(
                        "HotStuffValidatorAbsent",
@@ -173,10 +173,10 @@ bundle! {
                    .description("The validator was absent from views in which it would have been seen.")
                    .action("Tell the validator's operator, and watch the spare voting power."));
         /// Views in which this node would have seen a validator's vote, and did not.
-        pub missed_votes: Family<Counter, 1> = "validator_missed_votes_total", keys(["validator"]), limit(MAX_VALIDATORS)
+        pub missed_votes: FamilyOf<Counter, [String; 1]> = "validator_missed_votes_total", keys(["validator"]), limit(MAX_VALIDATORS)
             => asks("Who misses votes?"), titled("Missed votes");
         /// Views that failed for lack of a proposal, by their leader.
-        pub missed_proposals: Family<Counter, 1> = "validator_missed_proposals_total", keys(["validator"]), limit(MAX_VALIDATORS)
+        pub missed_proposals: FamilyOf<Counter, [String; 1]> = "validator_missed_proposals_total", keys(["validator"]), limit(MAX_VALIDATORS)
             => asks("Who misses proposals?"), titled("Missed proposals");
     }
 }

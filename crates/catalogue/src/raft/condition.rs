@@ -23,7 +23,7 @@ use crate::served::{Judges as _, node_labels};
 use std::time::Duration;
 use tachometer_engine::Combine::{Max, Min, Omit, Sum};
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
-use tachometer_engine::{Counter, EnumFamily, Family, Gauge, Histogram, Unit, bundle};
+use tachometer_engine::{Counter, EnumFamily, FamilyOf, Gauge, Histogram, Unit, bundle};
 
 const YES_NO: &[(f64, &str)] = &[(0.0, "no"), (1.0, "yes")];
 const FAILURE_CAUSES: &[(f64, &str)] =
@@ -36,7 +36,7 @@ bundle! {
     pub struct RaftConditionMetrics("raft_", "Raft condition"; beside RaftMetrics, RaftOperationMetrics, RaftGroupsMetrics, CountRules) {
         "Availability":
         /// 1, with this node's own Raft ID as a label.
-        pub node_info: Family<Gauge, 1> = "node_info", keys(["node"])
+        pub node_info: FamilyOf<Gauge, [String; 1]> = "node_info", keys(["node"])
             => asks("Which Raft ID does each process have?"), titled("Raft IDs"), combined(Omit),
                // Both operands use ranges, so that the alert lasts while the process is down and
                // has no current samples.
@@ -171,26 +171,26 @@ bundle! {
             => asks("When did a node's loop last run?"), titled("Time since the loop ran"), combined(Max);
         /// How long the leader has waited for a follower's response, while the leader itself ran. 0 on
         /// a node that is not the leader.
-        pub follower_silence: Family<Gauge, 1> = "follower_silence_seconds", unit(Unit::Seconds), keys(["follower"])
+        pub follower_silence: FamilyOf<Gauge, [String; 1]> = "follower_silence_seconds", unit(Unit::Seconds), keys(["follower"])
             => asks("How long has the leader waited for a follower?"), titled("Follower silence"), combined(Max), itemizes_above(1.0);
 
         "Requests":
         /// Requests of clients that arrived at this node, by `operation` (`write` or `read`) and `result`
         /// (`ok`, `error`, `redirected`, `ignored` or `cancelled`). The application reports them with `Probe::requests`.
-        pub requests: Family<Counter, 2> = "requests_total", keys(["operation", "result"])
+        pub requests: FamilyOf<Counter, [String; 2]> = "requests_total", keys(["operation", "result"])
             => asks("Are the clients served?"), titled("Requests per second"),
                plots_apart("Failed requests per second", "Do requests fail, or do their clients give up?", PanelUnit::PerSecond,
                    "sum without (operation) (rate(raft_requests_total{result=~\"error|cancelled\"}[$window]))", ""),
                step(super::clients::LATE_REQUESTS, super::clients::late_requests()), judges(super::clients::service());
         /// Time that the application took to serve a request, or to redirect one after 50 ms or more. Also the
         /// time until a client cancelled one, from 1 ms.
-        pub request_duration: Family<Histogram, 1> = "request_duration_seconds", unit(Unit::Nanoseconds), keys(["operation"])
+        pub request_duration: FamilyOf<Histogram, [String; 1]> = "request_duration_seconds", unit(Unit::Nanoseconds), keys(["operation"])
             => asks("How long do clients wait?"), titled("Request latency");
         /// Requests that have been in progress for over 3 s.
-        pub requests_overdue: Family<Gauge, 1> = "requests_overdue", keys(["operation"])
+        pub requests_overdue: FamilyOf<Gauge, [String; 1]> = "requests_overdue", keys(["operation"])
             => asks("Do requests hang?"), titled("Overdue requests"), combined(Sum);
         /// Age of the oldest request that has been in progress for over 3 s; 0 if there is none.
-        pub requests_overdue_age: Family<Gauge, 1> = "requests_overdue_age_seconds", unit(Unit::Seconds), keys(["operation"])
+        pub requests_overdue_age: FamilyOf<Gauge, [String; 1]> = "requests_overdue_age_seconds", unit(Unit::Seconds), keys(["operation"])
             => asks("For how long do requests hang?"), titled("Oldest overdue request"), combined(Max);
         /// Time for which changes of the leader have interrupted the appends to this node's log.
         pub leaderless_time: Counter = "leaderless_seconds_total", unit(Unit::Nanoseconds)
@@ -198,7 +198,7 @@ bundle! {
 
         "Reads":
         /// Linearizable reads, by result. The series of reads begin with the first one.
-        pub reads: Family<Counter, 1> = "reads_total", keys(["result"])
+        pub reads: FamilyOf<Counter, [String; 1]> = "reads_total", keys(["result"])
             => asks("Do linearizable reads succeed, and how many are there?"), titled("Reads per second"),
                alert(Alert::when("RaftReadsFailing", reads_failing())
                    .hold(Duration::from_secs(10))
@@ -208,7 +208,7 @@ bundle! {
                    .description("For 10 s, over a tenth of this leader's linearizable reads have failed or have not ended.")
                    .action("Check the other alerts of this group for a stuck or failed node, and the timeouts of its clients."));
         /// Time of a linearizable read, from its arrival until it may be served or has failed.
-        pub read_duration: Family<Histogram, 1> = "read_duration_seconds", unit(Unit::Nanoseconds), keys(["result"])
+        pub read_duration: FamilyOf<Histogram, [String; 1]> = "read_duration_seconds", unit(Unit::Nanoseconds), keys(["result"])
             => asks("How long does a linearizable read take?"), titled("Read latency"),
                alert(Alert::when_beyond(
                        "RaftReadsSlow",
@@ -224,7 +224,7 @@ bundle! {
                    .plotted_apart("Read latency, p99", "Do clients wait for their reads?", PanelUnit::Seconds));
         /// Time that successful reads waited for the `quorum` to confirm the leader, and then for the
         /// state machine to `apply` the committed entries.
-        pub read_stages: Family<Counter, 1> = "read_stage_seconds_total", unit(Unit::Nanoseconds), keys(["stage"])
+        pub read_stages: FamilyOf<Counter, [String; 1]> = "read_stage_seconds_total", unit(Unit::Nanoseconds), keys(["stage"])
             => asks("What do reads wait for?"), titled("Time in each stage of reads, per second");
         /// Linearizable reads that have been in progress for over 3 s.
         pub reads_overdue: Gauge = "reads_overdue"
@@ -289,7 +289,7 @@ bundle! {
                    .action("Check this node's disk and its state machine. To tell them apart, call ProbedNode::appending and applying in the loop.")
                    .plotted_apart("Slow turns, mean", "How long do the slow turns of a loop take?", PanelUnit::Seconds));
         /// The fastest recent round trip from the leader to a follower; 0 if there was none.
-        pub follower_round_trip: Family<Gauge, 1> = "follower_round_trip_seconds", unit(Unit::Seconds), keys(["follower"])
+        pub follower_round_trip: FamilyOf<Gauge, [String; 1]> = "follower_round_trip_seconds", unit(Unit::Seconds), keys(["follower"])
             => asks("Is the link to a follower slow?"), titled("Fastest round trip"),
                alert(Alert::when_beyond("RaftFollowerSlow", "raft_follower_round_trip_seconds", Bound::Above(LIMITS.round_trip))
                    .hold(Duration::from_secs(15))
@@ -299,7 +299,7 @@ bundle! {
                    .action("Check the network path to the follower, and its disk and load."));
         /// Time for which commits waited for a follower, because its response completed the quorum.
         /// Waits shorter than 5 ms are not counted.
-        pub quorum_wait: Family<Counter, 1> = "quorum_wait_seconds_total", unit(Unit::Nanoseconds), keys(["follower"])
+        pub quorum_wait: FamilyOf<Counter, [String; 1]> = "quorum_wait_seconds_total", unit(Unit::Nanoseconds), keys(["follower"])
             => asks("Which follower does the quorum wait for?"), titled("Time waited for each follower, per second");
         /// Batches and requests that were counted but not timed on their own, because too many others
         /// were waiting before them.

@@ -174,7 +174,7 @@ use queries::{FOLLOWER_SILENCE, slow_writes_description};
 use std::time::Duration;
 use tachometer_engine::Combine::{Max, Min, Omit, Sum};
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
-use tachometer_engine::{Buckets, Counter, EnumFamily, Family, Gauge, Histogram, Unit, bundle};
+use tachometer_engine::{Buckets, Counter, EnumFamily, FamilyOf, Gauge, Histogram, Unit, bundle};
 use tachometer_support::late::STALE_AGE;
 
 // After `=>`, methods of `declare::Series` set up each metric's dashboard panel and alerts:
@@ -189,7 +189,7 @@ bundle! {
     pub struct RaftMetrics("raft_", "Raft"; beside RaftConditionMetrics, counts::CountRules) {
         "Node and cluster":
         /// Role of each node: 0 none, 1 leader, 2 candidate, 3 follower, 4 learner.
-        pub node_state: Family<Gauge, 1> = "node_state", keys(["node"])
+        pub node_state: FamilyOf<Gauge, [String; 1]> = "node_state", keys(["node"])
             => asks("What is each node's role, and when did it change?"), titled("Role"), combined(Omit), headline(), states(NODE_STATES),
                // Leave out the series that many groups share. They list the groups' nodes, but not
                // their roles.
@@ -198,10 +198,10 @@ bundle! {
         pub current_term: Gauge = "current_term"
             => asks("Did a node start an election?"), titled("Term"), combined(Max), headline();
         /// Groups that the node leads.
-        pub leader_partitions: Family<Gauge, 1> = "leader_partitions", keys(["node"])
+        pub leader_partitions: FamilyOf<Gauge, [String; 1]> = "leader_partitions", keys(["node"])
             => asks("How many groups does each node lead?"), titled("Groups led"), combined(Sum);
         /// Groups that the node follows.
-        pub follower_partitions: Family<Gauge, 1> = "follower_partitions", keys(["node"])
+        pub follower_partitions: FamilyOf<Gauge, [String; 1]> = "follower_partitions", keys(["node"])
             => asks("How many groups does each node follow?"), titled("Groups followed"), combined(Sum);
         /// Voters that are in sync with the leader, including the leader: they respond to it, and
         /// are missing at most 1,000 entries. 0 on a node that is not the leader.
@@ -287,7 +287,7 @@ bundle! {
 
         "Replication":
         /// Entries that a follower is missing, as seen by its leader.
-        pub follower_lag_entries: Family<Gauge, 1> = "follower_lag_entries", keys(["follower"])
+        pub follower_lag_entries: FamilyOf<Gauge, [String; 1]> = "follower_lag_entries", keys(["follower"])
             => asks("Which follower lags, and by how much?"), titled("Follower lag, entries"), combined(Max),
                alert(Alert::when_beyond("RaftFollowerLagEntries", "raft_follower_lag_entries", Bound::Above(10_000.0))
                    .hold(Duration::from_secs(10))
@@ -297,7 +297,7 @@ bundle! {
                    .action("Check the follower's disk and load, and the network path to it."));
         /// Age of the oldest entry that a follower is missing, as seen by its leader; 0 if it is up
         /// to date.
-        pub follower_lag_seconds: Family<Gauge, 1> =
+        pub follower_lag_seconds: FamilyOf<Gauge, [String; 1]> =
             "follower_lag_seconds", unit(Unit::Seconds), keys(["follower"])
             => asks("How old is the oldest entry that a follower is missing?"), titled("Follower lag"), headline(),
                alert(Alert::when_beyond("RaftFollowerLag", "raft_follower_lag_seconds", Bound::Above(Latencies::DEFAULT.lag))
@@ -310,7 +310,7 @@ bundle! {
         /// Before the first response, it is the time at which the leader began to wait for one. It
         /// advances with the clock while the leader sends no requests, as in an idle group. 0 on a
         /// node that is not the leader.
-        pub follower_last_heartbeat: Family<Gauge, 1> =
+        pub follower_last_heartbeat: FamilyOf<Gauge, [String; 1]> =
             "follower_last_heartbeat_timestamp_seconds", unit(Unit::Seconds), keys(["follower"])
             => asks("How long has a follower been silent?"), titled("Time since the last response"),
                plots(FOLLOWER_SILENCE, ""),
@@ -345,11 +345,11 @@ bundle! {
                                  Either this node is isolated, or all of its followers are down.")
                    .action("Check this node's network connection, then check that its followers are running."));
         /// Index of the last entry that the leader knows a follower to have.
-        pub follower_matched_index: Family<Gauge, 1> = "follower_matched_index", keys(["follower"])
+        pub follower_matched_index: FamilyOf<Gauge, [String; 1]> = "follower_matched_index", keys(["follower"])
             => asks("How far has each follower replicated the log?"), titled("Follower match index"), combined(Sum);
         /// Entries replicated to a follower while this node was the leader. Use this for rates,
         /// because a new leader does not initially know its followers' match indexes.
-        pub follower_entries_replicated: Family<Counter, 1> =
+        pub follower_entries_replicated: FamilyOf<Counter, [String; 1]> =
             "follower_entries_replicated_total", keys(["follower"])
             => asks("How fast does each follower receive entries?"), titled("Entries replicated per second");
         /// Entries that the slowest follower is missing.
@@ -431,7 +431,7 @@ bundle! {
 
         "RPC":
         /// RPCs to peers, by result.
-        pub rpc_requests: Family<Counter, 3> = "rpc_requests_total", keys(["rpc", "peer", "result"])
+        pub rpc_requests: FamilyOf<Counter, [String; 3]> = "rpc_requests_total", keys(["rpc", "peer", "result"])
             => asks("How many RPCs do nodes send, and do they fail?"), titled("RPC error ratio"),
                shown_in(PanelUnit::Ratio),
                // The one-minute ratio stays high after a peer has recovered or was removed, so the
@@ -460,17 +460,17 @@ bundle! {
         pub rpc_duration: EnumFamily<Histogram, Rpc> = "rpc_duration_seconds", unit(Unit::Nanoseconds)
             => asks("How fast do peers respond?"), titled("RPC latency"), headline();
         /// Failed RPCs to peers, by reason.
-        pub rpc_errors: Family<Counter, 3> = "rpc_errors_total", keys(["rpc", "peer", "error"])
+        pub rpc_errors: FamilyOf<Counter, [String; 3]> = "rpc_errors_total", keys(["rpc", "peer", "error"])
             => asks("Why do RPCs fail?"), titled("Failed RPCs by reason");
         /// Append-entries requests sent, heartbeats included.
-        pub append_entries_sent: Family<Counter, 1> = "append_entries_sent_total", keys(["peer"])
+        pub append_entries_sent: FamilyOf<Counter, [String; 1]> = "append_entries_sent_total", keys(["peer"])
             => asks("How often are entries sent to each peer?"), titled("Append-entries requests sent");
         /// Bytes of entries sent.
-        pub append_entries_sent_bytes: Family<Counter, 1> =
+        pub append_entries_sent_bytes: FamilyOf<Counter, [String; 1]> =
             "append_entries_sent_bytes_total", unit(Unit::Bytes), keys(["peer"])
             => asks("How much data is sent to each peer?"), titled("Bytes of entries sent");
         /// Append-entries requests received, heartbeats included.
-        pub append_entries_received: Family<Counter, 1> =
+        pub append_entries_received: FamilyOf<Counter, [String; 1]> =
             "append_entries_received_total", keys(["peer"])
             => asks("Which peers send entries to this node?"), titled("Append-entries requests received");
         /// Append-entries requests that this node rejected, by reason.

@@ -2,7 +2,7 @@
 
 use super::WriteStage;
 use tachometer_engine::declare::Alert;
-use tachometer_engine::{Combine, Counter, EnumFamily, Family, Gauge, Histogram, Unit, bundle};
+use tachometer_engine::{Combine, Counter, EnumFamily, FamilyOf, Gauge, Timing, Unit, bundle};
 
 // After `=>`, methods of `declare::Series` set up each metric's dashboard panel and alerts.
 bundle! {
@@ -11,7 +11,7 @@ bundle! {
         "Writes":
         /// Time of a successful write on the leader, with one value for each command. It begins at
         /// the command's arrival if the application reports that, and otherwise at its proposal.
-        pub write_duration: Histogram = "write_duration_seconds", unit(Unit::Nanoseconds)
+        pub write_duration: Timing = "write_duration_seconds", unit(Unit::Nanoseconds)
             => asks("How long does a write take, and which were the slowest?"), titled("Write latency"), headline();
         /// Time that writes spent in each stage. The stages add up to the sum of the write latency.
         pub write_stages: EnumFamily<Counter, WriteStage> = "write_stage_seconds_total", unit(Unit::Nanoseconds)
@@ -20,10 +20,10 @@ bundle! {
         "Operations in progress":
         /// Operations in progress: `log_write`, `apply`, `snapshot_install`, `snapshot_build`, and
         /// `ready` for one turn of the `Ready` loop.
-        pub in_progress: Family<Gauge, 1> = "operations_in_progress", keys(["operation"])
+        pub in_progress: FamilyOf<Gauge, [String; 1]> = "operations_in_progress", keys(["operation"])
             => asks("Is work piling up in the node?"), titled("Operations in progress"), combined(Combine::Sum);
         /// Age of the oldest operation in progress; 0 if there is none.
-        pub oldest_age: Family<Gauge, 1> = "operations_oldest_age_seconds", unit(Unit::Seconds), keys(["operation"])
+        pub oldest_age: FamilyOf<Gauge, [String; 1]> = "operations_oldest_age_seconds", unit(Unit::Seconds), keys(["operation"])
             => asks("Is the node stuck, and in which operation?"), titled("Oldest operation in progress"),
                alert(Alert::when(
                        "RaftOperationStalled",

@@ -6,7 +6,7 @@ use crate::drive;
 use crate::drive::Recording;
 use std::time::Duration;
 use tachometer::declare::{Alert, Bound, PanelKind, PanelUnit, Severity};
-use tachometer::{Counter, EnumFamily, Family, Gauge, Histogram, Registry, Unit, generate};
+use tachometer::{Counter, EnumFamily, FamilyOf, Gauge, Histogram, Registry, Unit, generate};
 use test_support::{manual_engine, render_text};
 
 tachometer::labels! {
@@ -24,7 +24,7 @@ tachometer::bundle! {
         pub grinding: Histogram = "grinding_seconds", unit(Unit::Nanoseconds) => asks("Is the mill slow?");
         "Water":
         /// The water's height behind the dam, by gate.
-        pub water: Family<Gauge, 1> = "water_height", keys(["gate"])
+        pub water: FamilyOf<Gauge, [String; 1]> = "water_height", keys(["gate"])
             => asks("Is there enough water?"), titled("Water"),
                alert(Alert::when_beyond("MillDry", "mill_water_height", Bound::Below(0.5))
                    .hold(Duration::from_secs(30))

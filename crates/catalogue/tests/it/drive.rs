@@ -4,9 +4,10 @@
 //! then contain to a [`Recording`].
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 use tachometer::declare::{Bundle, Series};
 use tachometer::{
-    Counter, EnumFamily, EnumLabels, Family, Gauge, Histogram, Metric, UpDownCounter,
+    Counter, EnumFamily, EnumLabels, FamilyOf, Gauge, Histogram, Metric, Timing, UpDownCounter,
 };
 
 /// Identifies a sample by its name and sorted labels.
@@ -100,6 +101,15 @@ impl DriveOne for Histogram {
     }
 }
 
+impl DriveOne for Timing {
+    fn drive_one(&self, series: &Series, labels: &[(String, String)], recording: &mut Recording) {
+        let value = recording.next_value();
+        self.record_n(Duration::from_micros(1), value);
+        recording.expect(series, "_count", labels, value as f64);
+        recording.expect(series, "_sum", labels, to_exported_unit(series, 1_000 * value));
+    }
+}
+
 macro_rules! impl_drive_for_handles {
     ($($handle:ident)+) => {$(
         impl Drive for $handle {
@@ -109,7 +119,7 @@ macro_rules! impl_drive_for_handles {
         }
     )+};
 }
-impl_drive_for_handles!(Counter UpDownCounter Gauge Histogram);
+impl_drive_for_handles!(Counter UpDownCounter Gauge Histogram Timing);
 
 impl<M: Metric + DriveOne, L: EnumLabels> Drive for EnumFamily<M, L> {
     fn drive(&self, series: &Series, recording: &mut Recording) {
@@ -119,7 +129,7 @@ impl<M: Metric + DriveOne, L: EnumLabels> Drive for EnumFamily<M, L> {
     }
 }
 
-impl<M: Metric + DriveOne, const N: usize> Drive for Family<M, N> {
+impl<M: Metric + DriveOne, const N: usize> Drive for FamilyOf<M, [String; N]> {
     /// Records with all labels set to `one`, and then to `two`, to show that labels distinguish
     /// series. If `inventory.txt` lists fixed values for the last label, that label takes each of
     /// those values instead.

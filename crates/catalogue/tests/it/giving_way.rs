@@ -16,7 +16,8 @@ struct Probe(RaftOperationMetrics, RaftConditionMetrics, Stages<WriteStage>);
 impl Probe {
     fn register(registry: &Registry) -> Probe {
         let operations = RaftOperationMetrics::register(&giving_way(registry)).unwrap();
-        let stages = Stages::new(&operations.write_duration, &operations.write_stages).unwrap();
+        let stages =
+            Stages::with_timing(&operations.write_duration, &operations.write_stages).unwrap();
         let probe = Probe(
             operations,
             RaftConditionMetrics::register(&giving_way(registry)).unwrap(),
@@ -59,7 +60,12 @@ fn register_own(way: usize, registry: &Registry, name: &str) -> Option<Inclusion
     match way {
         0 => metric.gauge().unwrap().set(7.0),
         1 => metric.gauge_from(|| 7.0).unwrap(),
-        2 => metric.family::<tachometer::Gauge, 1>(["own"]).unwrap().at(["a"]).set(7.0),
+        2 => metric
+            .keys(["own"])
+            .family_of::<tachometer::Gauge, [String; 1]>()
+            .unwrap()
+            .at(["a"])
+            .set(7.0),
         3 => metric.counter().unwrap().add(7),
         4 => metric.histogram().unwrap().record(7),
         _ => {

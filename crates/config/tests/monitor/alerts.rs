@@ -274,7 +274,7 @@ fn targets_receive_all_final_values_when_many_series_end_at_once() {
     let count = MAX_PUSH_GONE_SERIES + 100;
     let pushed = final_push("many", |job, _| {
         let events = job.metric("events_total", "Events.").limit(count);
-        let events = events.family::<Counter, 1>(["id"]).unwrap();
+        let events = events.keys(["id"]).family_of::<Counter, [String; 1]>().unwrap();
         for id in 0..count {
             events.at([&id.to_string()]).inc();
         }

@@ -58,7 +58,8 @@ fn process_wide_sections_take_effect() {
         let monitor = tachometer::start_from_file(config_file("shared", text)).unwrap();
         assert_eq!(Settings::default().max_samples, 1234);
         let family = Registry::global().metric("jobs_total", "Jobs.");
-        let family: tachometer::Family<Counter, 1> = family.family(["kind"]).unwrap();
+        let family: tachometer::FamilyOf<Counter, [String; 1]> =
+            family.keys(["kind"]).family_of().unwrap();
         family.at(["first"]).inc();
         family.at(["second"]).inc();
         monitor.engine().refresh();

@@ -31,7 +31,7 @@
 //!
 //! The series of a member (`node_state{node}` and all series with a `peer` or `follower` label)
 //! follow the cluster membership. They are created when the member is first seen and removed when
-//! it leaves (see [`Family::member`](tachometer_engine::Family::member)). If the member rejoins,
+//! it leaves (see [`FamilyOf::member`](tachometer_engine::FamilyOf::member)). If the member rejoins,
 //! its series start from zero.
 //!
 //! [`RaftOperationMetrics`](tachometer_catalogue::raft::RaftOperationMetrics) tracks the log

@@ -12,7 +12,9 @@ use arc_swap::Guard;
 use std::sync::Arc;
 use tachometer_catalogue::raft::{Outcome, WriteStage};
 use tachometer_engine::adapter::probe::Record;
-use tachometer_engine::adapter::{CounterOutlet, HistogramOutlet, SlowestTable, list_if_slow};
+use tachometer_engine::adapter::{
+    CounterOutlet, HistogramOutlet, SlowestTable, list_if_slow, nanoseconds_of,
+};
 use tachometer_engine::{Group, LabelEnum as _, Stages};
 use tachometer_support::sync::Mutex;
 
@@ -251,9 +253,10 @@ impl WriteRecorder {
         for (outlet, counter) in self.counters.iter().zip(&stages) {
             outlet.connect(counter);
         }
-        self.durations.connect(&operations.write_duration);
+        let durations = nanoseconds_of(&operations.write_duration).expect("it has no buckets");
+        self.durations.connect(durations);
         self.dropped_timings.connect(&condition.dropped_timings);
-        sampling.connect(Kind::Write, &operations.write_duration, &stages);
+        sampling.connect(Kind::Write, durations, &stages);
     }
 
     /// Called when an append has become durable. Returns its duration in nanoseconds.

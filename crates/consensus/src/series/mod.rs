@@ -112,7 +112,7 @@ impl Series {
         let operations = RaftOperationMetrics::register_as(registry, prefix, adjust)?;
         let condition = RaftConditionMetrics::register_as(registry, prefix, adjust)?;
         Ok(Arc::new(Series {
-            writes: Stages::new(&operations.write_duration, &operations.write_stages)?,
+            writes: Stages::with_timing(&operations.write_duration, &operations.write_stages)?,
             raft,
             operations,
             condition,

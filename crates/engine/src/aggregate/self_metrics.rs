@@ -10,11 +10,12 @@ use crate::budget::memory::{MemoryPart, MemoryUsage};
 use crate::declaration::{Bundle, Label};
 use crate::degraded::{Degradation, Part};
 use crate::limits::{STRAGGLER_SERIES, STRAGGLER_SERIES_IDLE};
+use crate::record::bundle::BundleField;
 use crate::registry::{Registry, is_registered};
 use crate::time::clock;
 use crate::{
-    BundleField, Counter, EnumFamily, Error, Family, Gauge, Histogram, Kind, LabelEnum as _,
-    MetricBuilder, Snapshot, Straggler, Unit,
+    Counter, EnumFamily, Error, FamilyOf, Gauge, Histogram, Kind, LabelEnum as _, MetricBuilder,
+    Snapshot, Straggler, Unit,
 };
 use std::time::Duration;
 use tachometer_kernel::Statistic::{
@@ -55,7 +56,7 @@ crate::bundle! {
         straggling_shards: Counter = "moving_shards_total";
         /// How long a thread has delayed snapshots with an unfinished update or an open group, by
         /// thread name; 0 once it continues.
-        stragglers: Family<Gauge, 1> = "straggler_seconds",
+        stragglers: FamilyOf<Gauge, [String; 1]> = "straggler_seconds",
             unit(Unit::Seconds), keys(["thread"]), limit(STRAGGLER_SERIES), expire_after(STRAGGLER_SERIES_IDLE);
         /// Intervals skipped because the aggregator was too late to take a snapshot.
         pub(super) missed_intervals: Counter = "dropped_ticks_total";
@@ -105,7 +106,7 @@ impl BundleField for Info {
     fn labels(_: &[String]) -> Vec<Label> {
         Vec::new()
     }
-    fn register(metric: MetricBuilder<'_>) -> Result<Self, Error> {
+    fn from_builder(metric: MetricBuilder<'_>) -> Result<Self, Error> {
         metric.info().map(|()| Info)
     }
 }
@@ -127,7 +128,7 @@ impl<const INDEX: usize> BundleField for StatisticCounter<INDEX> {
     fn labels(_: &[String]) -> Vec<Label> {
         Vec::new()
     }
-    fn register(metric: MetricBuilder<'_>) -> Result<Self, Error> {
+    fn from_builder(metric: MetricBuilder<'_>) -> Result<Self, Error> {
         metric.statistic(STATISTICS[INDEX]).map(|()| StatisticCounter)
     }
 }

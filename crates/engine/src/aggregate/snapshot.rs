@@ -127,7 +127,6 @@ impl SnapshotBuilder {
         let (rejected, rejection_errors) = self.describe_rejected(&cutter);
         registry.keep_final_values(ended_count, &columns);
         let removed = registry.remove_ended(ended_count);
-        registry.forget_old_removals(moment.elapsed);
         drop(cutter);
         // No slot of the layout can be reused while `removed` exists.
         let collector_panics = collector_panics + self.amend(&mut columns);

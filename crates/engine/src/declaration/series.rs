@@ -141,7 +141,7 @@ impl Series {
         series
     }
 
-    /// Sets the type and labels from the field's [`BundleField`](crate::BundleField)
+    /// Sets the type and labels from the field's `BundleField`
     /// implementation.
     #[doc(hidden)]
     pub fn of(mut self, kind: Kind, labels: fn(&[String]) -> Vec<Label>) -> Self {
@@ -230,8 +230,8 @@ impl Series {
 
     /// See [`MetricBuilder::keys`](crate::MetricBuilder::keys).
     #[inline(never)]
-    pub fn keys<const N: usize>(mut self, keys: [&str; N]) -> Self {
-        self.0.keys = keys.map(str::to_owned).into();
+    pub fn keys(mut self, keys: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
+        self.0.keys = keys.into_iter().map(|key| key.as_ref().to_owned()).collect();
         self
     }
 

@@ -7,7 +7,7 @@
 use super::description::{DynamicLabels, Field, Leaf, Shape, Struct, as_prefix, suffix_of};
 use super::text::{Text, is_same};
 use crate::limits::{MAX_BUCKETS, MAX_HELP_BYTES, MAX_NAME_BYTES};
-use crate::{Family, Kind, Metric, Unit};
+use crate::{Kind, Unit};
 
 /// Returns from a check with a message made of these parts.
 macro_rules! fail {
@@ -314,7 +314,7 @@ const fn check_labels(field: &Field, leaf: &Leaf, labels: &DynamicLabels) -> Opt
     if field.labels.is_some() && labels.names.len() > 1 {
         fail!("the fields of a struct name its labels; remove `labels`");
     }
-    if names.len() != labels.count {
+    if matches!(labels.count, Some(count) if count != names.len()) {
         fail!("write `#[metrics(labels = [\"…\"])]` with one name for each label of this family");
     }
     if matches!(field.limit, Some(0)) {
@@ -363,29 +363,3 @@ const fn is_name(mut name: &[u8]) -> bool {
     }
     name.is_empty()
 }
-
-/// Wraps the type that is called `Family` in a field such as `Family<Counter, MyLabels>`. If that
-/// is the engine's [`Family`], the compiler prefers the inherent method, which says what to write.
-/// If it is the application's alias of another type, the method of [`AnyFamily`] accepts it.
-#[derive(Debug)]
-pub struct FamilyProbe<T>(pub T);
-
-/// No type implements this.
-#[diagnostic::on_unimplemented(
-    message = "a `Family` takes the number of its labels, not their type",
-    label = "write `FamilyOf` instead of `Family`"
-)]
-pub trait NumberOfLabels {}
-
-impl<M: Metric, const N: usize> FamilyProbe<Family<M, N>> {
-    #[allow(missing_docs)]
-    pub fn check<F: NumberOfLabels>(self, _field: F) {}
-}
-
-/// See [`FamilyProbe`].
-pub trait AnyFamily<T>: Sized {
-    /// Tells the compiler that `T` is the type of the field.
-    fn check(self, _field: fn() -> T) {}
-}
-
-impl<T> AnyFamily<T> for FamilyProbe<T> {}

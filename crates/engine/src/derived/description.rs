@@ -3,7 +3,8 @@
 use super::text::Text;
 use crate::declaration::{Label, Series};
 use crate::options::Encoding;
-use crate::{BundleField, Error, Kind, MetricBuilder, Precision, Unit};
+use crate::record::bundle::BundleField;
+use crate::{Error, Kind, Labels, MetricBuilder, Precision, Unit};
 use std::any::Any;
 use std::borrow::Borrow;
 use std::time::Duration;
@@ -74,11 +75,18 @@ pub(crate) type Step<T> = fn(MetricBuilder<'_>, &Field) -> Result<T, Error>;
 /// The labels of a family that finds its series in a table.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct DynamicLabels {
-    pub(crate) count: usize,
+    /// `None` if there is one label for each name.
+    pub(crate) count: Option<usize>,
     /// The names that the type gives, if any.
     pub(crate) names: &'static [&'static str],
-    /// Empty if all labels are strings.
+    /// Empty without a `count`.
     pub(crate) encodings: &'static [Encoding],
+}
+
+impl DynamicLabels {
+    pub(crate) const fn of<L: Labels>() -> DynamicLabels {
+        DynamicLabels { count: L::COUNT, names: L::NAMES, encodings: L::ENCODINGS }
+    }
 }
 
 /// A registered field whose type is erased, so that all structs share the code that registers.
@@ -101,7 +109,7 @@ impl Leaf {
             dynamic_labels: None,
             labels: F::labels,
             check: None,
-            register: |metric, _| Ok(Box::new(F::register(metric)?)),
+            register: |metric, _| Ok(Box::new(F::from_builder(metric)?)),
         }
     }
 }

@@ -1,12 +1,11 @@
 //! The types of metric that a derived struct can have as fields.
 
 use super::description::{DynamicLabels, Handles, Leaf, MetricField, Shape};
-use crate::options::Encoding;
+use crate::record::bundle::BundleField;
 use crate::record::family::element::Element;
 use crate::{
-    BundleField, Counter, EnumFamily, EnumLabels, Family, FamilyOf, FloatCounter, FloatHistogram,
-    Gauge, Histogram, IntGauge, IntHistogram, LabelEnum, Labels, Metric, StateSet, Timing,
-    TypedFamily, TypedLabels, UpDownCounter,
+    Counter, EnumFamily, EnumLabels, FamilyOf, FloatCounter, FloatHistogram, Gauge, Histogram,
+    IntGauge, IntHistogram, LabelEnum, Labels, Metric, StateSet, Timing, UpDownCounter,
 };
 
 /// Implements [`MetricField`] for a [`BundleField`], with the given fields of its [`Leaf`].
@@ -27,10 +26,6 @@ macro_rules! metric_field {
     };
 }
 
-const fn typed(names: &'static [&'static str], encodings: &'static [Encoding]) -> DynamicLabels {
-    DynamicLabels { count: encodings.len(), names, encodings }
-}
-
 metric_field!([] Counter);
 metric_field!([] UpDownCounter);
 metric_field!([] Gauge);
@@ -42,9 +37,5 @@ metric_field!([] FloatHistogram);
 metric_field!([] Timing, is_timing: true);
 metric_field!([S: LabelEnum] StateSet<S>);
 metric_field!([M: Metric, L: EnumLabels] EnumFamily<M, L>);
-metric_field!([M: Metric, const N: usize] Family<M, N>,
-    dynamic_labels: Some(DynamicLabels { count: N, names: &[], encodings: &[] }));
-metric_field!([M: Metric, L: TypedLabels] TypedFamily<M, L>,
-    dynamic_labels: Some(typed(&[], L::ENCODINGS)));
 metric_field!([M: Element, L: Labels] FamilyOf<M, L>,
-    is_timing: M::IS_TIMING, dynamic_labels: Some(typed(L::NAMES, L::ENCODINGS)));
+    is_timing: M::IS_TIMING, dynamic_labels: Some(DynamicLabels::of::<L>()));

@@ -1,11 +1,7 @@
 //! Registering metrics at run time: `registry.metric("name", "help").unit(…).label(…).histogram()`.
 
 use super::family::Metric;
-use super::family::dynamic::Family;
 use super::family::enums::{EnumFamily, EnumLabels, LabelEnum};
-use super::family::table::SeriesTable;
-use super::family::typed::TypedFamily;
-use super::family::typed_labels::TypedLabels;
 use super::handle::RawHandle;
 use super::state_set::{StateSet, state_labels};
 use crate::options::Options;
@@ -170,10 +166,10 @@ impl MetricBuilder<'_> {
         self
     }
 
-    /// Sets the label names for [`MetricBuilder::family_of`] or [`MetricBuilder::keyed_family`].
-    /// The values of these labels are known only at run time.
-    pub fn keys<const N: usize>(mut self, keys: [&str; N]) -> Self {
-        self.keys = keys.map(str::to_owned).into();
+    /// Names the labels of a [family](MetricBuilder::family_of), whose values are known only at
+    /// run time.
+    pub fn keys(mut self, keys: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
+        self.keys = keys.into_iter().map(|key| key.as_ref().to_owned()).collect();
         self
     }
 
@@ -187,7 +183,7 @@ impl MetricBuilder<'_> {
         /// from the [registry's settings](crate::RegistrySettings).
         limit(series: usize) => options.limit;
         /// Expires the series of a family with dynamic labels after they have been idle for this
-        /// long. See [`Family::expire_after`].
+        /// long. See [`FamilyOf::expire_after`](crate::FamilyOf::expire_after).
         expire_after(idle: Duration) => options.expire_after;
     }
 
@@ -331,58 +327,9 @@ impl MetricBuilder<'_> {
         self.registry.bind(&definition, &combinations)
     }
 
-    /// Registers a family with labels whose values are only known at run time.
-    ///
-    /// # Errors
-    /// See [`MetricBuilder::counter`].
-    pub fn family<M: Metric, const N: usize>(self, keys: [&str; N]) -> Result<Family<M, N>, Error> {
-        self.keys(keys).keyed_family()
-    }
-
-    /// Like [`MetricBuilder::family`], but uses the label names from [`MetricBuilder::keys`].
-    ///
-    /// Prefer [`MetricBuilder::family`], which checks the number of labels at compile time.
-    ///
-    /// # Errors
-    /// Returns the errors of [`MetricBuilder::counter`], or an error if the number of keys is not
-    /// `N`.
-    pub fn keyed_family<M: Metric, const N: usize>(self) -> Result<Family<M, N>, Error> {
-        Ok(Family::from_registered(SeriesTable::new(self.register_dynamic(M::KIND, N)?)))
-    }
-
-    /// Registers a family whose labels have the types `L`.
-    ///
-    /// # Errors
-    /// Returns the errors of [`MetricBuilder::counter`], or an error if the family is already
-    /// registered with labels of other types.
-    pub fn typed_family<M: Metric, L: TypedLabels>(
-        mut self,
-        keys: L::Names<'_>,
-    ) -> Result<TypedFamily<M, L>, Error> {
-        self.keys = keys.as_ref().iter().map(|key| (*key).to_owned()).collect();
-        self.keyed_typed_family()
-    }
-
-    /// Like [`MetricBuilder::typed_family`], but uses the label names from [`MetricBuilder::keys`].
-    pub(crate) fn keyed_typed_family<M: Metric, L: TypedLabels>(
-        mut self,
-    ) -> Result<TypedFamily<M, L>, Error> {
-        self.options.encodings = L::ENCODINGS;
-        let family = self.register_dynamic(M::KIND, L::ENCODINGS.len())?;
-        Ok(TypedFamily::from_registered(SeriesTable::new(family)))
-    }
-
-    /// Registers a family that must have `label_count` dynamic labels. This function is not
-    /// generic, so it is compiled only once.
-    pub(crate) fn register_dynamic(
-        mut self,
-        kind: Kind,
-        label_count: usize,
-    ) -> Result<Arc<DynamicFamily>, Error> {
-        if self.keys.len() != label_count {
-            let reason = format!("{} has {label_count} labels, not {}", self.name, self.keys.len());
-            return Err(Error::InvalidSetting { setting: "keys", reason });
-        }
+    /// Registers a family with dynamic labels. This function is not generic, so it is compiled only
+    /// once.
+    pub(crate) fn register_dynamic(mut self, kind: Kind) -> Result<Arc<DynamicFamily>, Error> {
         let definition = self.take_definition(kind);
         let keys: Vec<&str> = self.keys.iter().map(String::as_str).collect();
         DynamicFamily::register(self.registry, self.labels, &definition, &keys, self.options)

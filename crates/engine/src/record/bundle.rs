@@ -11,8 +11,8 @@ use super::state_set::StateSet;
 use crate::declaration::{Bundle, Label};
 use crate::registry::declare_once;
 use crate::{
-    Counter, EnumFamily, Error, Family, FloatCounter, FloatHistogram, Gauge, Histogram, IntGauge,
-    IntHistogram, Kind, Registry, Timing, TypedFamily, TypedLabels, UpDownCounter,
+    Counter, EnumFamily, Error, FloatCounter, FloatHistogram, Gauge, Histogram, IntGauge,
+    IntHistogram, Kind, Registry, Timing, UpDownCounter,
 };
 use std::any::Any;
 use std::cell::LazyCell;
@@ -33,6 +33,7 @@ pub trait Unregister {
 }
 
 /// A type that can be a field of a [`bundle!`](crate::bundle): any handle or family.
+#[doc(hidden)]
 pub trait BundleField: Sized {
     /// The kind of its series.
     const KIND: Kind;
@@ -45,9 +46,9 @@ pub trait BundleField: Sized {
     ///
     /// # Errors
     /// See [`MetricBuilder::counter`].
-    fn register(metric: MetricBuilder<'_>) -> Result<Self, Error>;
+    fn from_builder(metric: MetricBuilder<'_>) -> Result<Self, Error>;
 
-    /// Calls [`Family::forget`] on a family with dynamic labels. The default implementation does
+    /// Calls [`FamilyOf::forget`](crate::FamilyOf::forget) on a family with dynamic labels. The default implementation does
     /// nothing.
     fn forget(&self, _label: &str, _value: &str) {}
 
@@ -64,7 +65,7 @@ macro_rules! single_series_field {
             fn labels(_: &[String]) -> Vec<Label> {
                 Vec::new()
             }
-            fn register(metric: MetricBuilder<'_>) -> Result<Self, Error> {
+            fn from_builder(metric: MetricBuilder<'_>) -> Result<Self, Error> {
                 $register(metric)
             }
             fn unregister_field(&self) {
@@ -90,7 +91,7 @@ impl<S: LabelEnum> BundleField for StateSet<S> {
     fn labels(_: &[String]) -> Vec<Label> {
         vec![Label { name: String::new(), values: Some(S::VALUES) }]
     }
-    fn register(metric: MetricBuilder<'_>) -> Result<Self, Error> {
+    fn from_builder(metric: MetricBuilder<'_>) -> Result<Self, Error> {
         metric.state_set()
     }
     fn unregister_field(&self) {
@@ -103,7 +104,7 @@ impl<M: Metric, L: EnumLabels> BundleField for EnumFamily<M, L> {
     fn labels(_: &[String]) -> Vec<Label> {
         L::labels()
     }
-    fn register(metric: MetricBuilder<'_>) -> Result<Self, Error> {
+    fn from_builder(metric: MetricBuilder<'_>) -> Result<Self, Error> {
         metric.enum_family()
     }
     fn unregister_field(&self) {
@@ -111,42 +112,10 @@ impl<M: Metric, L: EnumLabels> BundleField for EnumFamily<M, L> {
     }
 }
 
-impl<M: Metric, const N: usize> BundleField for Family<M, N> {
-    const KIND: Kind = M::KIND;
-    fn labels(keys: &[String]) -> Vec<Label> {
-        keys.iter().map(|key| Label { name: key.clone(), values: None }).collect()
-    }
-    fn register(metric: MetricBuilder<'_>) -> Result<Self, Error> {
-        metric.keyed_family()
-    }
-    fn unregister_field(&self) {
-        self.unregister();
-    }
-    fn forget(&self, label: &str, value: &str) {
-        Family::forget(self, label, value);
-    }
-}
-
-impl<M: Metric, L: TypedLabels> BundleField for TypedFamily<M, L> {
-    const KIND: Kind = M::KIND;
-    fn labels(keys: &[String]) -> Vec<Label> {
-        Family::<M, 0>::labels(keys)
-    }
-    fn register(metric: MetricBuilder<'_>) -> Result<Self, Error> {
-        metric.keyed_typed_family()
-    }
-    fn unregister_field(&self) {
-        self.unregister();
-    }
-    fn forget(&self, label: &str, value: &str) {
-        TypedFamily::forget(self, label, value);
-    }
-}
-
 /// Registers a metric as the field type `F`, and returns the boxed handle.
 #[doc(hidden)]
 pub fn field<F: BundleField + 'static>(metric: MetricBuilder<'_>) -> Result<Box<dyn Any>, Error> {
-    Ok(Box::new(F::register(metric)?))
+    Ok(Box::new(F::from_builder(metric)?))
 }
 
 /// How to register one field of a bundle.
@@ -245,13 +214,13 @@ impl Fields {
 ///   metric through `adjust`, for example to change its precision.
 /// - `NAMES` lists the names without the prefix, in declaration order.
 /// - `forget(label, value)` removes the series with that label value. See
-///   [`Family::forget`](crate::Family::forget).
+///   [`FamilyOf::forget`](crate::FamilyOf::forget).
 /// - [`Unregister::unregister`](crate::Unregister::unregister) removes all series of the bundle.
 /// - `declaration()` and `declaration_as(prefix)` return the declaration as data. See
 ///   [`declare`](crate::declare), which also has an example with panels and alerts.
 ///
 /// ```
-/// use tachometer::{Counter, EnumFamily, Family, Histogram, Registry, Unit};
+/// use tachometer::{Counter, EnumFamily, FamilyOf, Histogram, Registry, Unit};
 /// tachometer::labels! { pub enum Outcome("outcome") { Ok = "ok", Failed = "failed" } }
 /// tachometer::bundle! {
 ///     /// What a store records.
@@ -261,13 +230,13 @@ impl Fields {
 ///         /// How long a write took.
 ///         pub write: Histogram = "write_duration_seconds", unit(Unit::Nanoseconds);
 ///         /// Bytes written by table.
-///         pub bytes: Family<Counter, 1> = "bytes_total", unit(Unit::Bytes), keys(["table"]);
+///         pub bytes: FamilyOf<Counter, String> = "bytes_total", unit(Unit::Bytes), keys(["table"]);
 ///     }
 /// }
 /// let registry = Registry::new();
 /// let store = StoreMetrics::register(&registry.scope([("shard", "7")])?)?;
 /// store.reads.at(Outcome::Ok).inc();
-/// store.bytes.at(["orders"]).add(512);
+/// store.bytes.at("orders").add(512);
 /// # Ok::<(), tachometer::Error>(())
 /// ```
 #[macro_export]
@@ -295,7 +264,7 @@ macro_rules! bundle {
         impl $crate::Unregister for $bundle {
             #[inline]
             fn unregister(&self) {
-                $($(#[cfg($($cfg)+)])* <$type as $crate::BundleField>::unregister_field(&self.$field);)+
+                $($(#[cfg($($cfg)+)])* <$type as $crate::declare::BundleField>::unregister_field(&self.$field);)+
             }
         }
 
@@ -352,7 +321,7 @@ macro_rules! bundle {
             /// no longer updated.
             #[inline]
             pub fn forget(&self, label: &str, value: &str) {
-                $($(#[cfg($($cfg)+)])* <$type as $crate::BundleField>::forget(&self.$field, label, value);)+
+                $($(#[cfg($($cfg)+)])* <$type as $crate::declare::BundleField>::forget(&self.$field, label, value);)+
             }
 
             /// Returns the bundle's declaration as data.
@@ -370,7 +339,7 @@ macro_rules! bundle {
                     $crate::declare::Series::recorded($name, concat!($($help),+))
                         $(.in_section($section))?
                         $(.$setting($($value),*))*
-                        .of(<$type as $crate::BundleField>::KIND, <$type as $crate::BundleField>::labels)
+                        .of(<$type as $crate::declare::BundleField>::KIND, <$type as $crate::declare::BundleField>::labels)
                         $($(.$method($($argument),*))+)?
                 );)+
                 $($(series.push(

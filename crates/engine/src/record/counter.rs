@@ -36,20 +36,6 @@ impl CounterRef<'_> {
     counter_methods!([]);
 }
 
-/// Converts the argument of [`Counter::inc_by`]. Returns `None` if it is out of range.
-#[inline(always)]
-pub(crate) fn whole_count(n: impl Integer) -> Option<u64> {
-    let n = n.to_i128();
-    u64::try_from(n).inspect_err(|_| warn_out_of_range(n)).ok()
-}
-
-#[cold]
-fn warn_out_of_range(n: i128) {
-    static WARNED: AtomicBool = AtomicBool::new(false);
-    let advice = "use an `UpDownCounter` for a count that can decrease";
-    warn_once(&WARNED, format_args!("a counter ignored {n}, which is not a `u64`; {advice}"));
-}
-
 /// Without this lock, two threads could both add the same difference to a counter.
 static ADVANCING: ForkLock<()> = ForkLock::new(());
 
@@ -125,7 +111,7 @@ pub(crate) extern "C" fn add_slowly(slot: u32, n: u64) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Engine, Family, ManualClock, Registry};
+    use crate::{Engine, FamilyOf, ManualClock, Registry};
     use std::sync::Barrier;
 
     #[test]
@@ -133,8 +119,8 @@ mod tests {
         let registry = Registry::new();
         let clock = ManualClock::at(Duration::ZERO);
         let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
-        let reads: Family<Counter, 1> =
-            registry.metric("reads_total", "Reads.").family(["disk"]).unwrap();
+        let reads: FamilyOf<Counter, [String; 1]> =
+            registry.metric("reads_total", "Reads.").keys(["disk"]).family_of().unwrap();
         let exported = || engine.refresh().counter("reads_total").ok();
         let barrier = Barrier::new(2);
         let final_value = std::thread::scope(|threads| {

@@ -74,7 +74,7 @@ impl IntGauge {
     /// # Errors
     /// See [`Gauge::register`].
     #[inline]
-    pub fn register_now(&self) -> Result<(), Error> {
+    pub fn register(&self) -> Result<(), Error> {
         self.0.register()
     }
 

@@ -1,8 +1,8 @@
 //! `Group`: updates that a complete snapshot contains together or not at all.
 
 use super::counter::{CounterRef, add_slowly};
-use super::gauge::GaugeRef;
 use super::histogram::{HistogramRef, record_slowly};
+use super::integer::{Integer, signed_count, whole_count};
 use super::updown::UpDownCounterRef;
 use tachometer_kernel::record;
 
@@ -87,16 +87,20 @@ pub fn group() -> Group {
 }
 
 impl Group {
-    /// Adds `n` to a counter.
+    /// Adds `n` to a counter; see [`Counter::add`](crate::Counter::add).
     #[inline(always)]
-    pub fn add<'a>(&self, counter: impl Into<CounterRef<'a>>, n: u64) {
-        self.add_to_slot(counter.into().slot, n);
+    pub fn add<'a>(&self, counter: impl Into<CounterRef<'a>>, n: impl Integer) {
+        if let Some(n) = whole_count(n) {
+            self.add_to_slot(counter.into().slot, n);
+        }
     }
 
     /// Adds `n`, which may be negative, to an up-down counter.
     #[inline(always)]
-    pub fn add_signed<'a>(&self, counter: impl Into<UpDownCounterRef<'a>>, n: i64) {
-        self.add_to_slot(counter.into().slot, n as u64);
+    pub fn add_signed<'a>(&self, counter: impl Into<UpDownCounterRef<'a>>, n: impl Integer) {
+        if let Some(n) = signed_count(n) {
+            self.add_to_slot(counter.into().slot, n);
+        }
     }
 
     /// Records `value` in a histogram.
@@ -121,23 +125,6 @@ impl Group {
         if !self.inner.try_record_all(histogram.slot, values) {
             histogram.record_all(values);
         }
-    }
-
-    /// Sets a gauge.
-    pub fn set<'a>(&self, gauge: impl Into<GaugeRef<'a>>, value: f64) {
-        gauge.into().set(value);
-    }
-
-    /// Records `value` in a histogram with an exemplar; see
-    /// [`Histogram::record_with_exemplar`](crate::Histogram::record_with_exemplar).
-    pub fn record_with_exemplar<'a>(
-        &self,
-        histogram: impl Into<HistogramRef<'a>>,
-        value: u64,
-        trace_id: [u8; 16],
-        span_id: [u8; 8],
-    ) {
-        histogram.into().record_with_exemplar(value, trace_id, span_id);
     }
 
     #[inline(always)]

@@ -57,13 +57,6 @@ impl RawHandle {
         Self::new(guard.route(), Metadata::with_guard(guard))
     }
 
-    /// Like [`RawHandle::bound`], but leaves the route for the first update to bind. Such a handle
-    /// must not be [resolved](Self::resolve).
-    #[inline]
-    pub(crate) fn looked_up(guard: SlotGuard) -> Self {
-        Self::new(Route::UNBOUND, Metadata::with_guard(guard))
-    }
-
     /// Returns a handle whose updates are discarded.
     pub(crate) fn discarding(kind: Kind) -> Self {
         Self::of_sink(discard_route(kind))
@@ -97,11 +90,6 @@ impl RawHandle {
 
     pub(crate) fn unit(&self) -> Unit {
         self.metadata.guard().map_or_else(|| self.metadata.unit(), |guard| guard.definition().unit)
-    }
-
-    #[inline(always)]
-    pub(crate) fn binding(&self) -> &Binding {
-        &self.binding
     }
 
     /// The current route, which may be unbound or diverted.
@@ -218,7 +206,7 @@ impl RawHandle {
         Self::new(route, self.metadata.for_series())
     }
 
-    /// Clones the handle, which the caller must have [resolved](Self::resolve) unless it has a guard.
+    /// Clones the handle, which the caller must have [resolved](Self::resolve).
     #[inline]
     pub(crate) fn duplicate(&self) -> RawHandle {
         Self::new(self.route(), self.metadata.clone())

@@ -3,7 +3,7 @@
 use super::handle::{RawHandle, histogram_setters, single_series, targets, update_handle};
 use super::methods::prelude::*;
 use super::target::{Change, update_at};
-use super::timer::{Timer, TimerTarget};
+use super::timer::TimerTarget;
 use crate::registry::allocation::Place;
 use crate::{Buckets, Error, Kind};
 use tachometer_kernel::binding::Route;
@@ -124,7 +124,7 @@ impl Histogram {
         self.as_ref()
     }
 
-    histogram_methods!([&] HistogramRef<'_>, Timer<'_>, SampledTimer<'_>, use<>);
+    histogram_methods!([&] &Self, use<>);
 }
 
 impl<'a> HistogramRef<'a> {
@@ -141,7 +141,7 @@ impl<'a> HistogramRef<'a> {
         self
     }
 
-    histogram_methods!([] Self, Timer<'a>, SampledTimer<'a>, use<>);
+    histogram_methods!([] Self, use<>);
 }
 
 targets!(Histogram, HistogramRef);

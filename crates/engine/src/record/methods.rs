@@ -13,15 +13,14 @@ pub(crate) mod prelude {
         gauge_methods, histogram_methods, int_gauge_methods, int_histogram_methods, timing_methods,
         unregister_method, up_down_methods,
     };
-    pub(crate) use crate::record::counter::whole_count;
     pub(crate) use crate::record::float::cells::Observation;
     pub(crate) use crate::record::float::counter::warn_invalid;
     pub(crate) use crate::record::guard::GaugeGuard;
-    pub(crate) use crate::record::integer::Integer;
+    pub(crate) use crate::record::integer::{Integer, signed_count, whole_count};
     pub(crate) use crate::record::sampled::SampledTimer;
     pub(crate) use crate::record::target::{IfMissing, Record, Storage, Target};
     pub(crate) use crate::record::timed_future::TimedFuture;
-    pub(crate) use crate::record::timer::{OwnedTimer, Running};
+    pub(crate) use crate::record::timer::{OwnedTimer, Running, Stopwatch};
     pub(crate) use crate::record::{gauge, read};
     pub(crate) use std::num::NonZeroU32;
     pub(crate) use std::time::Duration;
@@ -50,22 +49,22 @@ macro_rules! counter_methods {
             self.add(1);
         }
 
-        /// Adds `n`. For the other types of integer, use [`inc_by`](Self::inc_by).
-        #[inline(always)]
-        pub fn add($($by)? self, n: u64) {
-            self.target().update(move |slot| Update::Add { slot, n });
-        }
-
         /// Adds an integer of any primitive type, such as a length, without a cast.
         ///
         /// A number that is negative or exceeds `u64::MAX` is ignored. The first such number in the
         /// process logs a warning.
         #[inline(always)]
         #[doc(alias = "increment")]
-        pub fn inc_by($($by)? self, n: impl Integer) {
+        pub fn add($($by)? self, n: impl Integer) {
             if let Some(n) = whole_count(n) {
-                self.add(n);
+                self.target().update(move |slot| Update::Add { slot, n });
             }
+        }
+
+        /// The same as [`add`](Self::add), under the name that other metrics libraries use.
+        #[inline(always)]
+        pub fn inc_by($($by)? self, n: impl Integer) {
+            self.add(n);
         }
 
         /// Raises the count to `total`, to follow a total that something else keeps. A lower
@@ -117,16 +116,20 @@ macro_rules! up_down_methods {
         }
 
         /// Adds `n`, which may be negative.
+        ///
+        /// A number outside the range of an `i64` is ignored. The first such number in the process
+        /// logs a warning.
         #[inline(always)]
-        pub fn add($($by)? self, n: i64) {
-            // Two's complement: the sum over all threads wraps to the right value.
-            self.target().update(move |slot| Update::Add { slot, n: n as u64 });
+        pub fn add($($by)? self, n: impl Integer) {
+            if let Some(n) = signed_count(n) {
+                self.target().update(move |slot| Update::Add { slot, n });
+            }
         }
 
         /// Adds `n`, and returns a guard that subtracts it from the same series when it is dropped.
         #[inline(always)]
         pub fn track($($by)? self, n: impl Integer) -> GaugeGuard {
-            GaugeGuard::of_up_down_counter(self.target().into_owned(), n.to_i128() as u64)
+            GaugeGuard::of_up_down_counter(self.target().into_owned(), signed_count(n).unwrap_or(0))
         }
 
         /// Returns the current count; see [`Counter::value`](crate::Counter::value).
@@ -241,19 +244,18 @@ macro_rules! float_counter_methods {
     };
 }
 
-/// The timers of a histogram of any kind. `start` returns a `$timer`, and `start_sampled` a
-/// `$sampled`. Both record in the `$timed` that the receiver converts into. `$captures` are the type
-/// and const parameters of the `impl` block.
+/// The timers of a histogram of any kind. `$timed` is the type of the receiver, and `$captures` are
+/// the type parameters of the `impl` block.
 macro_rules! duration_methods {
-    ([$($by:tt)?] $timed:ty, $timer:ty, $sampled:ty, use<$($captures:ident),*>) => {
+    ([$($by:tt)?] $timed:ty, use<$($captures:ident),*>) => {
         /// Starts a timer that records its duration when it is stopped or dropped.
         ///
         /// A lookup creates its series now, and can be held across an `await`. If the application
         /// removes the series before the timer stops, and does not use it again, nothing is recorded.
         #[inline(always)]
         #[doc(alias = "start_timer")]
-        pub fn start($($by)? self) -> $timer {
-            <$timer>::new(Running::start(<$timed>::from(self)))
+        pub fn start($($by)? self) -> Stopwatch<$timed> {
+            Stopwatch::new(Running::start(self))
         }
 
         /// Starts a timer that borrows nothing, so that it can be returned or stored.
@@ -269,8 +271,8 @@ macro_rules! duration_methods {
         /// Starts a timer that samples one in `one_in` calls on average, and records each sample
         /// `one_in` times; see [`SampledTimer`].
         #[inline(always)]
-        pub fn start_sampled($($by)? self, one_in: NonZeroU32) -> $sampled {
-            SampledTimer::start(<$timed>::from(self), one_in)
+        pub fn start_sampled($($by)? self, one_in: NonZeroU32) -> SampledTimer<$timed> {
+            SampledTimer::start(self, one_in)
         }
 
         /// Runs `f` and records its duration, even if it panics.

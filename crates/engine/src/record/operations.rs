@@ -18,7 +18,7 @@ use tachometer_kernel::sync::reentrancy::Busy;
 
 /// Tracks how many operations of one kind are in progress, and the age of the oldest.
 ///
-/// A [`Timer`](crate::Timer) records nothing until it stops, so it cannot reveal an operation that
+/// A [`Stopwatch`](crate::Stopwatch) records nothing until it stops, so it cannot reveal an operation that
 /// hangs. Use this type for that purpose.
 ///
 /// ```

@@ -9,7 +9,7 @@ use tachometer_kernel::record::Access;
 ///
 /// After this call, updating a registered series on this thread takes no lock, does not allocate
 /// and makes no system call. That includes timers, groups, and lookups of label values that a
-/// [`Family`](crate::Family) already has. The one exception is a warning about misuse, which is
+/// [`FamilyOf`](crate::FamilyOf) already has. The one exception is a warning about misuse, which is
 /// logged once.
 ///
 /// This function also makes the thread's storage resident in memory, up to 3.5 MiB for histograms,

@@ -1,11 +1,9 @@
 //! A timer that records the duration of one call in N.
 
-use super::histogram::HistogramRef;
 use super::timer::{Running, Timed, record_on_drop};
 use crate::limits::MAX_SAMPLE_EVERY;
 use crate::time::{clock, timer_clock};
 use std::cell::Cell;
-use std::marker::PhantomData;
 use std::mem::ManuallyDrop;
 use std::num::NonZeroU32;
 use tachometer_kernel::record::sampling_word;
@@ -24,15 +22,15 @@ use tachometer_kernel::sync::Ordering;
 /// or with a [`TimerClock`](crate::TimerClock).
 #[derive(Debug)]
 #[must_use = "a timer that is dropped immediately measures nothing"]
-pub struct SampledTimer<'a, T: Timed = HistogramRef<'a>>(Running<T>, PhantomData<&'a ()>);
+pub struct SampledTimer<T: Timed>(Running<T>);
 
-record_on_drop! { [T: Timed] SampledTimer<'_, T>; }
+record_on_drop! { [T: Timed] SampledTimer<T>; }
 
-impl<T: Timed> SampledTimer<'_, T> {
+impl<T: Timed> SampledTimer<T> {
     #[inline(always)]
     pub(crate) fn start(series: T, one_in: NonZeroU32) -> Self {
         let weight = draw(series.sampling_slot(), one_in.get());
-        SampledTimer(Running::with_weight(series, weight), PhantomData)
+        SampledTimer(Running::with_weight(series, weight))
     }
 
     /// Stops the timer and records its duration if this call was sampled.

@@ -4,7 +4,7 @@
 use super::handle::RawHandle;
 use super::outlet::HistogramOutlet;
 use super::target::{IfMissing, Record, Target};
-use super::timing::TimingStorage;
+use super::timing::{TimingStorage, nanoseconds_of};
 use crate::limits::MAX_STAGES;
 use crate::registry::SlotGuard;
 use crate::registry::slowest::SlowestTable;
@@ -29,7 +29,7 @@ use std::time::Duration;
 /// let registry = Registry::new();
 /// let metric = |name| registry.metric(name, "Writes.").unit(Unit::Nanoseconds);
 /// let by_stage: EnumFamily<Histogram, Stage> = metric("write_stage_seconds").enum_family()?;
-/// let writes = Stages::new(&metric("write_seconds").histogram()?, &by_stage)?;
+/// let writes = Stages::with_timing(&metric("write_seconds").timing()?, &by_stage)?;
 ///
 /// let mut timer = StageTimer::start();
 /// // … wait in a queue, perhaps until another thread takes the timer …
@@ -78,17 +78,9 @@ impl<S: LabelEnum> Stages<S> {
     /// stage, and take far less memory if there are thousands of label sets.
     ///
     /// # Errors
-    /// Returns an error if a metric is not registered with [`Unit::Nanoseconds`], `stages` holds
-    /// neither histograms nor counters, there are more than [`MAX_STAGES`] stages, or another
+    /// Returns an error if `stages` is not registered with [`Unit::Nanoseconds`], or holds
+    /// neither histograms nor counters, if there are more than [`MAX_STAGES`] stages, or if another
     /// series of the same metric as `total` has different stages.
-    pub fn new<M: Metric>(total: &Histogram, stages: &EnumFamily<M, S>) -> Result<Self, Error> {
-        Self::with_timing(&Timing(TimingStorage::Nanoseconds(total.clone())), stages)
-    }
-
-    /// Like [`Stages::new`], but records the duration of each operation in a [`Timing`].
-    ///
-    /// # Errors
-    /// Returns the same errors as [`Stages::new`].
     pub fn with_timing<M: Metric>(
         total: &Timing,
         stages: &EnumFamily<M, S>,
@@ -100,14 +92,9 @@ impl<S: LabelEnum> Stages<S> {
             .target()
             .with_series(IfMissing::Skip, |place, guard| (place.slot, guard.cloned()));
         let Some((slot, guard)) = series else {
-            return invalid(
-                "the total was rejected; call its `register_now` to see why".to_owned(),
-            );
+            return invalid("the total was rejected; call its `register` to see why".to_owned());
         };
-        let histogram = match &total.0 {
-            TimingStorage::Nanoseconds(histogram) => Some(histogram.raw()),
-            TimingStorage::Exact(_) => None,
-        };
+        let histogram = nanoseconds_of(&total).map(Histogram::raw);
         // Only the `static` handle of a histogram has no guard.
         let (name, registry) = match &guard {
             Some(guard) => (guard.definition().name.clone(), guard.registry().unwrap_or_default()),
@@ -117,11 +104,9 @@ impl<S: LabelEnum> Stages<S> {
             ),
         };
         let count = S::VALUES.len();
-        for raw in histogram.into_iter().chain([stages.raw()]) {
-            if raw.unit() != Unit::Nanoseconds {
-                let name = raw.name();
-                return invalid(format!("{name:?} must be registered with Unit::Nanoseconds"));
-            }
+        if stages.raw().unit() != Unit::Nanoseconds {
+            let name = stages.raw().name();
+            return invalid(format!("{name:?} must be registered with Unit::Nanoseconds"));
         }
         if count > MAX_STAGES {
             return invalid(format!("{name} has {count} stages, but the limit is {MAX_STAGES}"));

@@ -1,11 +1,10 @@
 //! Timers. Each public type wraps a [`Running`], and they differ only in how they hold the series.
 
 use super::current_trace::TraceIds;
-use super::histogram::HistogramRef;
 use super::owned::OwnedSeries;
 use super::target::Record;
+use crate::Stamp;
 use crate::registry::allocation::NO_HDR_SLOT;
-use crate::{Histogram, Lookup, Stamp};
 use std::mem::ManuallyDrop;
 use std::time::Duration;
 
@@ -124,9 +123,7 @@ pub(super) use record_on_drop;
 
 record_on_drop! {
     [T: Timed] Stopwatch<T>;
-    [] Timer<'_>;
     [] OwnedTimer;
-    [const N: usize] LookupTimer<'_, N>;
 }
 
 /// Defines the methods of a public timer, which wraps a `Running<$series>`.
@@ -154,7 +151,8 @@ macro_rules! timer_methods {
         }
 
         /// Like [`stop`](Self::stop), but also attaches the trace and span IDs as an
-        /// [exemplar](crate::Exemplar). See [`Histogram::record_with_exemplar`].
+        /// [exemplar](crate::Exemplar). See
+        /// [`Histogram::record_with_exemplar`](crate::Histogram::record_with_exemplar).
         #[inline]
         pub fn stop_with_exemplar(self, trace_id: [u8; 16], span_id: [u8; 8]) -> Duration {
             ManuallyDrop::new(self).0.stop_with_exemplar((trace_id, span_id))
@@ -166,9 +164,6 @@ macro_rules! timer_methods {
         pub fn discard(self) {
             ManuallyDrop::new(self).0.discard();
         }
-    };
-    ($series:ty, with lap) => {
-        timer_methods!($series);
 
         /// Stops this timer, records its duration and starts one for `next` at the same instant.
         /// `next` is a reference to a [`Timing`](crate::Timing) or a histogram, or a lookup of one.
@@ -187,6 +182,11 @@ macro_rules! timer_methods {
 ///
 /// A timer costs two reads of the time-stamp counter and one histogram update.
 ///
+/// The series of a lookup is created when the timer starts. If the application removes the series
+/// before the timer stops, the series stays removed and nothing is recorded. If the series expires
+/// instead, the timer creates it again. A family keeps a record of only its latest removals, so after
+/// 1,024 of them an expired series is treated as removed, with a warning.
+///
 /// ```
 /// use tachometer::Timing;
 /// static APPEND: Timing = Timing::new("append_seconds", "Appending a batch.");
@@ -203,33 +203,7 @@ macro_rules! timer_methods {
 pub struct Stopwatch<T: Timed>(Running<T>);
 
 impl<T: Timed> Stopwatch<T> {
-    timer_methods!(T, with lap);
-}
-
-/// The [`Stopwatch`] of a [`Histogram`]. It records its [duration](Histogram#durations) when it is
-/// stopped or dropped.
-///
-/// ```
-/// use tachometer::{Histogram, Unit};
-/// static APPLY: Histogram =
-///     Histogram::new("apply_duration_seconds", "Applying a batch.").unit(Unit::Nanoseconds);
-/// let timer = APPLY.start();
-/// // … the work …
-/// let took = timer.stop();
-/// ```
-#[derive(Debug)]
-#[must_use = "a timer that is dropped immediately measures nothing"]
-pub struct Timer<'a>(Running<HistogramRef<'a>>);
-
-impl<'a> Timer<'a> {
-    timer_methods!(HistogramRef<'a>);
-
-    /// Stops this timer, records its duration and starts the next timer at the same instant; see
-    /// [`Stopwatch::lap`].
-    #[inline(always)]
-    pub fn lap<'b>(self, next: impl Into<HistogramRef<'b>>) -> Timer<'b> {
-        Timer(ManuallyDrop::new(self).0.lap(next.into()))
-    }
+    timer_methods!(T);
 }
 
 /// A running timer that keeps its histogram alive, so that it can be returned, stored or sent to
@@ -249,22 +223,5 @@ impl<'a> Timer<'a> {
 pub struct OwnedTimer(Running<OwnedSeries>);
 
 impl OwnedTimer {
-    timer_methods!(OwnedSeries, with lap);
-}
-
-/// The [`Stopwatch`] of a series in a [`Family`](crate::Family). It records its
-/// [duration](Histogram#durations) when it is stopped or dropped.
-///
-/// The series is created when the timer starts. If the application removes the series before the
-/// timer stops, the series stays removed and nothing is recorded. If the series expires instead,
-/// the timer creates it again.
-///
-/// A family keeps a record of only its latest removals. If 1,024 or more of its series are removed
-/// while the timer runs, an expired series is therefore treated as removed, with a warning.
-#[derive(Debug)]
-#[must_use = "a timer that is dropped immediately measures nothing"]
-pub struct LookupTimer<'a, const N: usize>(Running<Lookup<'a, Histogram, N>>);
-
-impl<'a, const N: usize> LookupTimer<'a, N> {
-    timer_methods!(Lookup<'a, Histogram, N>, with lap);
+    timer_methods!(OwnedSeries);
 }

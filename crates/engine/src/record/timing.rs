@@ -2,7 +2,7 @@
 
 use super::methods::prelude::*;
 use super::target::Change;
-use super::timer::{Stopwatch, TimerTarget};
+use super::timer::TimerTarget;
 use crate::options::Options;
 use crate::registry::SlotGuard;
 use crate::registry::allocation::Place;
@@ -85,10 +85,10 @@ impl Timing {
     /// # Errors
     /// See [`MetricBuilder::timing`].
     #[inline]
-    pub fn register_now(&self) -> Result<(), Error> {
+    pub fn register(&self) -> Result<(), Error> {
         match &self.0 {
             TimingStorage::Nanoseconds(histogram) => histogram.register(),
-            TimingStorage::Exact(histogram) => histogram.register_now(),
+            TimingStorage::Exact(histogram) => histogram.register(),
         }
     }
 
@@ -105,7 +105,16 @@ impl Timing {
         self.target()
     }
 
-    timing_methods!([&] &Timing, Stopwatch<&Timing>, SampledTimer<'_, &Timing>, use<>);
+    timing_methods!([&] &Self, use<>);
+}
+
+/// Returns the histogram of nanoseconds that `timing` records in, or `None` if it has buckets.
+#[inline]
+pub fn nanoseconds_of(timing: &Timing) -> Option<&Histogram> {
+    match &timing.0 {
+        TimingStorage::Nanoseconds(histogram) => Some(histogram),
+        TimingStorage::Exact(_) => None,
+    }
 }
 
 /// The series of a [`Timing`].

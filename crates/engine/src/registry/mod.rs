@@ -42,7 +42,6 @@ pub(crate) mod maxima;
 mod notes;
 pub(crate) mod registration;
 mod rejected;
-mod removed_floats;
 pub(crate) mod resume;
 mod resume_state;
 mod scan;
@@ -101,7 +100,7 @@ use tachometer_model::labels::Labels;
 /// Registering locks and allocates, so keep the handle. Registering the same definition with the
 /// same labels again returns the same series, except that a callback gauge is refused. Giving a name
 /// a second definition, even by another help text, is an error. Dropping a handle does not remove
-/// its series, unless it is from [`Family::member`](crate::Family::member) or its family lets series
+/// its series, unless it is from [`FamilyOf::member`](crate::FamilyOf::member) or its family lets series
 /// expire.
 ///
 /// Clones refer to the same registry. So does a [scope](Registry::scope), which adds labels to the

@@ -514,8 +514,8 @@ mod tests {
     fn only_the_handles_that_own_a_series_notify_their_scope() {
         let registry = Registry::new();
         let plain = registry.histogram("wait", "Waits.").unwrap();
-        let family = registry.metric("size", "Sizes.").family(["kind"]);
-        let family: crate::Family<crate::Histogram, 1> = family.unwrap();
+        let family = registry.metric("size", "Sizes.").keys(["kind"]).family_of();
+        let family: crate::FamilyOf<crate::Histogram, [String; 1]> = family.unwrap();
         let (found, member) = (family.handle(["small"]), family.member(["large"]));
         let notifications = |handle: &crate::Histogram, drop_one: fn(&crate::Histogram)| {
             let guard = handle.raw().with_guard(|guard| guard.cloned()).unwrap();

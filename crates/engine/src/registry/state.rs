@@ -14,7 +14,6 @@ use super::list::List;
 use super::notes::Notes;
 use super::registration::{Registration, SlotGuard};
 use super::rejected::Rejected;
-use super::removed_floats::Removal;
 use super::resume_state::ResumeState;
 use super::scope::Scope;
 use super::series::Series;
@@ -91,8 +90,6 @@ pub(crate) struct Tables {
     pub(super) had_imported_series: bool,
     /// What standalone series need in order to continue earlier registrations.
     pub(super) resume_state: ResumeState,
-    /// The series that were recently removed from float families.
-    pub(super) removed_floats: Notes<Removal>,
     /// The adapters to tell when a series is unregistered.
     pub(super) watches: Notes<Watches>,
     /// The recorded counters that copy a total from elsewhere.

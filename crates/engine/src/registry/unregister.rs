@@ -355,7 +355,6 @@ impl Tables {
     /// Marks `registration` as ended and queues it for removal.
     pub(super) fn push_ended(&mut self, registration: &Arc<Registration>) {
         registration.set(Flag::Ended);
-        self.note_removal(registration);
         self.ended.push_back(registration.clone());
     }
 

@@ -3,7 +3,7 @@
 use super::bucketing::Bucketing;
 use super::inclusion::InclusionState;
 use super::series::Series;
-use crate::LabelSet;
+use crate::Labels as _;
 use crate::record::label_values::with_packed;
 use crate::registry::dynamic::key::{Packed, are_short, hash_of, is_key, is_short_key};
 use crate::registry::standalone::EndReason;
@@ -203,9 +203,9 @@ impl SeriesMap {
 
     #[inline(never)]
     fn get_any_array<const N: usize>(&self, texts: [&str; N]) -> Option<Arc<Series>> {
-        let LabelSet { hash, values } = LabelSet::new(texts);
+        let values = <[&str; N]>::key(&texts);
         match FastAccess::try_enter() {
-            Some(access) => self.find(&access, hash, &values),
+            Some(access) => self.find(&access, hash_of(values.as_ref()), values.as_ref()),
             None => self.get_slice(&texts),
         }
     }

@@ -269,11 +269,7 @@ impl MetricField for Summary {
 #[diagnostic::do_not_recommend]
 impl<L: Labels + 'static> MetricField for SummaryFamily<L> {
     const SHAPE: Shape = Shape::Metric(Leaf {
-        dynamic_labels: Some(DynamicLabels {
-            count: L::ENCODINGS.len(),
-            names: L::NAMES,
-            encodings: L::ENCODINGS,
-        }),
+        dynamic_labels: Some(DynamicLabels::of::<L>()),
         register: register_family::<L>,
         ..SINGLE
     });

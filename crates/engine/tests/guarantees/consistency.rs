@@ -9,7 +9,9 @@ mod stress;
 use crate::support::{OpenGroup, Step, check_while_busy, histogram_period, many_threads};
 use std::thread;
 use std::time::Duration;
-use tachometer::{Counter, Engine, Family, Gauge, Histogram, ManualClock, Registry, UpDownCounter};
+use tachometer::{
+    Counter, Engine, FamilyOf, Gauge, Histogram, ManualClock, Registry, UpDownCounter,
+};
 use test_support::loopback::NEVER;
 use test_support::run_isolated;
 
@@ -102,7 +104,7 @@ fn series_expire_while_a_thread_is_stuck() {
         let (registry, clock) = (Registry::new(), ManualClock::at(IDLE_TIMEOUT));
         let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
         let metric = registry.metric("requests_total", "Requests.").expire_after(IDLE_TIMEOUT);
-        let family: Family<Counter, 1> = metric.family(["client"]).unwrap();
+        let family: FamilyOf<Counter, [String; 1]> = metric.keys(["client"]).family_of().unwrap();
         family.at(["before"]).inc();
         let stuck = OpenGroup::empty();
         family.at(["during"]).inc();
@@ -129,7 +131,7 @@ fn stop_after_incomplete_cuts(cuts: usize) {
         |group| {
             group.add(&FINISHED, 1_000);
             group.record(&SIZES, 7);
-            group.set(&LEVEL, 3.0);
+            LEVEL.set(3.0);
         },
     );
     for _ in 0..cuts {

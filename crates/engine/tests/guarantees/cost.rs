@@ -8,7 +8,7 @@ use crate::support::allocator::heap_bytes;
 use std::sync::{Barrier, mpsc};
 use std::thread;
 use std::time::Duration;
-use tachometer::{Engine, Family, Histogram, ManualClock, Registry};
+use tachometer::{Engine, FamilyOf, Histogram, ManualClock, Registry};
 use test_support::counting::allocations;
 use test_support::process::resident_bytes;
 use test_support::{
@@ -111,7 +111,7 @@ fn expiry_lowers_memory() {
         let (registry, clock) = (Registry::new(), ManualClock::at(IDLE_TIMEOUT));
         let engine = manual_engine_with_clock(&registry, &clock);
         let metric = registry.metric("sizes", "Sizes.").limit(SERIES).expire_after(IDLE_TIMEOUT);
-        let sizes: Family<Histogram, 1> = metric.family(["client"]).unwrap();
+        let sizes: FamilyOf<Histogram, [String; 1]> = metric.keys(["client"]).family_of().unwrap();
         refresh_until_idle(&engine);
         let usage = || [heap_bytes() as u64, resident()];
         let before = usage();

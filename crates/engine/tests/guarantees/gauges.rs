@@ -5,7 +5,7 @@
 
 use crate::support::{OpenGroup, Step, check_while_busy, snapshot_during};
 use std::sync::atomic::{AtomicU64, Ordering};
-use tachometer::{Counter, Engine, Family, Gauge, Group, Registry, Snapshot, StateSet, group};
+use tachometer::{Counter, Engine, FamilyOf, Gauge, Group, Registry, Snapshot, StateSet, group};
 use test_support::loopback::NEVER;
 use test_support::{manual_engine, run_isolated};
 
@@ -87,7 +87,8 @@ fn gauges_of_different_threads_keep_their_order() {
 fn gauges_of_families_keep_their_order_with_counters_and_histograms() {
     run_isolated(|| {
         let registry = Registry::new();
-        let indexes: Family<Gauge, 1> = registry.metric("index", "Index.").family(["of"]).unwrap();
+        let indexes: FamilyOf<Gauge, [String; 1]> =
+            registry.metric("index", "Index.").keys(["of"]).family_of().unwrap();
         let _series = ["applied", "committed"].map(|stage| indexes.handle([stage]));
         let proposed = registry.counter("proposed_total", "Proposed.").unwrap();
         let answered = registry.counter("answered_total", "Answered.").unwrap();
@@ -140,11 +141,7 @@ static APPLIED: Gauge = Gauge::new("applied", "Applied.");
 static ENTRIES: Counter = Counter::new("entries_total", "Entries.");
 
 /// The ways to raise a gauge by one, to the given value, while a group is open.
-const SETTERS: [fn(&Group, &Gauge, f64); 3] = [
-    |group, gauge, value| group.set(gauge, value),
-    |_, gauge, value| gauge.set(value),
-    |_, gauge, _| gauge.add(1.0),
-];
+const SETTERS: [fn(&Gauge, f64); 2] = [Gauge::set, |gauge, _| gauge.add(1.0)];
 
 fn register() -> &'static Registry {
     [COMMITTED.register(), APPLIED.register(), ENTRIES.register()]
@@ -167,10 +164,10 @@ fn gauges_in_the_groups_of_a_busy_thread_change_together() {
         let engine = engine(register());
         let step: Step = &|index| {
             let group = group();
-            let set = SETTERS[index as usize % 3];
-            set(&group, &APPLIED, index as f64);
+            let set = SETTERS[index as usize % SETTERS.len()];
+            set(&APPLIED, index as f64);
             group.add(&ENTRIES, 1);
-            set(&group, &COMMITTED, index as f64);
+            set(&COMMITTED, index as f64);
         };
         let steps = check_while_busy(&engine, &[step], SNAPSHOTS, |now| check_equal(now) > 0.0);
         assert_eq!(check_equal(&engine.stop()), steps[0] as f64);
@@ -185,9 +182,9 @@ fn gauges_in_a_group_that_spans_a_cut_change_together() {
             let value = f64::from(index);
             let before_closing = move |group: &Group| {
                 group.add(&ENTRIES, 1);
-                set(group, &COMMITTED, value);
+                set(&COMMITTED, value);
             };
-            let open = || OpenGroup::new(move |group| set(group, &APPLIED, value), before_closing);
+            let open = || OpenGroup::new(move |_| set(&APPLIED, value), before_closing);
             let opens_before_the_cut = index <= 6;
             // The cut waits for `first`. In the later rounds, `first` is empty, and the group with
             // the updates opens during that wait.

@@ -13,8 +13,8 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use std::{hint::black_box, thread};
 use tachometer::{
-    Counter, Engine, EnumFamily, Family, Gauge, Histogram, ManualClock, Metric, Registry, Snapshot,
-    StateSet, UpDownCounter, group,
+    Counter, Engine, EnumFamily, FamilyOf, Gauge, Histogram, ManualClock, Metric, Registry,
+    Snapshot, StateSet, UpDownCounter, group,
 };
 use test_support::loopback::NEVER;
 use test_support::{counting, manual_engine, manual_engine_with_clock, run_isolated};
@@ -26,9 +26,9 @@ const WITHOUT_ENGINE: bool = false;
 tachometer::labels! { enum Role("role") { Follower = "follower", Leader = "leader" } }
 
 /// Returns a family that already has the series `known`, so that the recorder need not create it.
-fn family<M: Metric>(registry: &Registry, name: &str, limit: usize) -> Family<M, 1> {
+fn family<M: Metric>(registry: &Registry, name: &str, limit: usize) -> FamilyOf<M, [String; 1]> {
     let metric = registry.metric(name, "By client.").limit(limit).expire_after(IDLE_TIMEOUT);
-    let family: Family<M, 1> = metric.family(["client"]).unwrap();
+    let family: FamilyOf<M, [String; 1]> = metric.keys(["client"]).family_of().unwrap();
     family.handle(["known"]);
     family
 }
@@ -63,10 +63,10 @@ fn check_every_kind_of_update(with_engine: bool) {
         registry.metric("votes_total", "Votes.").enum_family().unwrap();
     let [sizes, times, sampled] =
         ["sizes", "times", "sampled"].map(|name| registry.histogram(name, "Values.").unwrap());
-    let requests: Family<Counter, 1> = family(registry, "requests_total", 10);
-    let open: Family<UpDownCounter, 1> = family(registry, "open", 10);
-    let lags: Family<Gauge, 1> = family(registry, "lag", 10);
-    let bodies: Family<Histogram, 1> = family(registry, "bodies", 10);
+    let requests: FamilyOf<Counter, [String; 1]> = family(registry, "requests_total", 10);
+    let open: FamilyOf<UpDownCounter, [String; 1]> = family(registry, "open", 10);
+    let lags: FamilyOf<Gauge, [String; 1]> = family(registry, "lag", 10);
+    let bodies: FamilyOf<Histogram, [String; 1]> = family(registry, "bodies", 10);
     let (rounds, last) = record(registry, with_engine, 2_000, move |number| {
         let value = 1 << (number % 64);
         let update = || {
@@ -93,7 +93,9 @@ fn check_every_kind_of_update(with_engine: bool) {
         update();
         outer.add(&STEPS, 1);
         outer.record(&sizes, value);
-        group().set(&level, 3.0);
+        let open = group();
+        level.set(3.0);
+        drop(open);
     });
     // Each round calls `update` twice, and each call records six values in `sizes` and three in
     // `times`. The group adds one to `STEPS` and records one more value in `sizes`.
@@ -184,7 +186,7 @@ fn series_that_are_registered_after_the_thread_was_prepared_never_wait() {
 fn unknown_labels_of_a_full_family_never_wait() {
     run_isolated(|| {
         let registry = Registry::new();
-        let requests: Family<Counter, 1> = family(&registry, "requests_total", 1);
+        let requests: FamilyOf<Counter, [String; 1]> = family(&registry, "requests_total", 1);
         // The first label that does not fit registers the overflow series.
         requests.at(["first"]).add(0);
         let labels: Vec<_> = (0..500).map(|number| format!("client-{number}")).collect();
@@ -206,7 +208,7 @@ fn a_known_label_never_waits_while_other_series_are_added_and_expire() {
     run_isolated(|| {
         let (registry, clock) = (Registry::new(), ManualClock::at(IDLE_TIMEOUT));
         let engine = manual_engine_with_clock(&registry, &clock);
-        let requests: Family<Counter, 1> = family(&registry, "requests_total", 1_000);
+        let requests: FamilyOf<Counter, [String; 1]> = family(&registry, "requests_total", 1_000);
         let recorder_requests = requests.clone();
         let recorder = Recorder::start(move |_| recorder_requests.at(["known"]).inc());
         let update_client = |number: usize| requests.at([&number.to_string()]).inc();
@@ -243,7 +245,7 @@ fn a_known_label_that_is_about_to_expire_never_waits() {
         static SHOULD_UPDATE: AtomicBool = AtomicBool::new(false);
         let (registry, clock) = (Registry::new(), ManualClock::at(IDLE_TIMEOUT));
         let engine = manual_engine_with_clock(&registry, &clock);
-        let requests: Family<Counter, 1> = family(&registry, "requests_total", 10);
+        let requests: FamilyOf<Counter, [String; 1]> = family(&registry, "requests_total", 10);
         let recorder = Recorder::start(move |_| {
             if SHOULD_UPDATE.swap(false, Ordering::SeqCst) {
                 requests.at(["known"]).inc();

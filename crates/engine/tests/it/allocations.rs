@@ -8,7 +8,7 @@
 use std::num::NonZeroU32;
 use std::time::Duration;
 use tachometer::{
-    Counter, Encoder, EnumFamily, Family, Gauge, Histogram, Mode, OpenMetricsEncoder, Precision,
+    Counter, Encoder, EnumFamily, FamilyOf, Gauge, Histogram, Mode, OpenMetricsEncoder, Precision,
     ProcessSettings, ProtobufEncoder, Registry, Stamp, TextEncoder, UpDownCounter, group, labels,
 };
 use test_support::counting::allocations;
@@ -28,9 +28,9 @@ struct Metrics {
     histograms: [Histogram; 3],
     colors: EnumFamily<Counter, Color>,
     shades: EnumFamily<Histogram, (Color, Background)>,
-    peers: Family<Counter, 2>,
-    sizes: Family<Histogram, 1>,
-    levels: Family<Gauge, 1>,
+    peers: FamilyOf<Counter, [String; 2]>,
+    sizes: FamilyOf<Histogram, [String; 1]>,
+    levels: FamilyOf<Gauge, [String; 1]>,
 }
 
 labels! {
@@ -52,9 +52,13 @@ impl Metrics {
             }),
             colors: registry.metric("colors_total", "By color.").enum_family().unwrap(),
             shades: registry.metric("shades", "By colors.").enum_family().unwrap(),
-            peers: registry.metric("peers_total", "By peer.").family(["peer", "kind"]).unwrap(),
-            sizes: registry.metric("sizes", "By peer.").family(["peer"]).unwrap(),
-            levels: registry.metric("levels", "By peer.").family(["peer"]).unwrap(),
+            peers: registry
+                .metric("peers_total", "By peer.")
+                .keys(["peer", "kind"])
+                .family_of()
+                .unwrap(),
+            sizes: registry.metric("sizes", "By peer.").keys(["peer"]).family_of().unwrap(),
+            levels: registry.metric("levels", "By peer.").keys(["peer"]).family_of().unwrap(),
             registry,
         }
     }
@@ -86,7 +90,8 @@ impl Metrics {
     fn record_exemplars(&self, n: u64) {
         for histogram in &self.histograms {
             histogram.record_with_exemplar(n, [1; 16], [2; 8]);
-            group().record_with_exemplar(histogram, n, [3; 16], [4; 8]);
+            let _group = group();
+            histogram.record_with_exemplar(n, [3; 16], [4; 8]);
         }
         self.shades.at((Color::Blue, Background::White)).record_with_exemplar(n, [5; 16], [6; 8]);
         self.sizes.at(["node-1"]).record_with_exemplar(n, [7; 16], [8; 8]);
@@ -197,8 +202,8 @@ fn recording_with_a_full_arena_does_not_allocate() {
 #[test]
 fn an_unknown_label_in_a_full_family_allocates_little() {
     let registry = Registry::new();
-    let peers: Family<Counter, 1> =
-        registry.metric("peers_total", "By peer.").limit(1_000).family(["peer"]).unwrap();
+    let peers: FamilyOf<Counter, [String; 1]> =
+        registry.metric("peers_total", "By peer.").limit(1_000).keys(["peer"]).family_of().unwrap();
     let handles: Vec<Counter> = (0..1_000).map(|n| peers.handle([&n.to_string()])).collect();
     drop(peers.handle(["first unknown"]));
     let allocated = allocations(|| peers.handle(["second unknown"]).inc());

@@ -3,7 +3,7 @@
 //! response must always stay valid.
 
 use tachometer::limits::{MAX_BUCKETS, MAX_LABEL_VALUE_BYTES, MAX_NAME_BYTES};
-use tachometer::{Buckets, Counter, Engine, Error, Family, Histogram, Precision, Registry, Unit};
+use tachometer::{Buckets, Counter, Engine, Error, FamilyOf, Histogram, Precision, Registry, Unit};
 use test_support::{manual_engine, manual_engine_with_own_metrics, render_text, text_format};
 
 #[test]
@@ -52,7 +52,11 @@ fn invalid_label_names_are_rejected() {
     for (name, reason) in names {
         let errors = [
             registry.metric("a_total", "A.").label(name, "v").counter().unwrap_err(),
-            registry.metric("b_total", "B.").family::<Counter, 1>([name]).unwrap_err(),
+            registry
+                .metric("b_total", "B.")
+                .keys([name])
+                .family_of::<Counter, [String; 1]>()
+                .unwrap_err(),
             registry.scope([(name, "v")]).unwrap_err(),
             Engine::builder().registry(&registry).label(name, "v").start().unwrap_err(),
         ];
@@ -63,7 +67,11 @@ fn invalid_label_names_are_rejected() {
     }
     let le = registry.metric("size", "Sizes.").label("le", "1").histogram().unwrap_err();
     assert!(le.to_string().contains("le is reserved for histogram buckets"), "{le}");
-    let le = registry.metric("size", "Sizes.").family::<Histogram, 1>(["le"]).unwrap_err();
+    let le = registry
+        .metric("size", "Sizes.")
+        .keys(["le"])
+        .family_of::<Histogram, [String; 1]>()
+        .unwrap_err();
     assert!(le.to_string().contains("le is reserved for histogram buckets"), "{le}");
     registry.metric("le_total", "A counter may.").label("le", "1").counter().unwrap();
 }
@@ -75,9 +83,21 @@ fn duplicate_labels_are_rejected() {
     let errors = [
         registry.metric("a_total", "A.").label("x", "1").label("x", "1").counter().unwrap_err(),
         scope.metric("b_total", "B.").label("shard", "2").counter().unwrap_err(),
-        scope.metric("c_total", "C.").family::<Counter, 1>(["shard"]).unwrap_err(),
-        registry.metric("d_total", "D.").family::<Counter, 2>(["k", "k"]).unwrap_err(),
-        registry.metric("e_total", "E.").family::<Counter, 1>(["overflow"]).unwrap_err(),
+        scope
+            .metric("c_total", "C.")
+            .keys(["shard"])
+            .family_of::<Counter, [String; 1]>()
+            .unwrap_err(),
+        registry
+            .metric("d_total", "D.")
+            .keys(["k", "k"])
+            .family_of::<Counter, [String; 2]>()
+            .unwrap_err(),
+        registry
+            .metric("e_total", "E.")
+            .keys(["overflow"])
+            .family_of::<Counter, [String; 1]>()
+            .unwrap_err(),
         scope.scope([("shard", "2")]).unwrap_err(),
         registry.metric("f_total", "F.").enum_family::<Counter, (Color, Color)>().unwrap_err(),
     ];
@@ -134,7 +154,10 @@ fn a_conflict_reports_both_definitions() {
             "3 significant figures",
         ),
         (metric("Waited.").buckets(COARSE).histogram().unwrap_err(), "[0.1, 1.0]"),
-        (metric("Waited!").family::<Histogram, 1>(["q"]).unwrap_err(), "help \"Waited!\""),
+        (
+            metric("Waited!").keys(["q"]).family_of::<Histogram, [String; 1]>().unwrap_err(),
+            "help \"Waited!\"",
+        ),
         (metric("Waited?").enum_family::<Histogram, Color>().unwrap_err(), "help \"Waited?\""),
     ];
     for (error, difference) in refused {
@@ -183,8 +206,8 @@ fn a_series_cannot_be_registered_in_two_ways() {
     assert!(matches!(&error, Error::Conflict { .. }), "{error}");
     assert!(error.to_string().contains("some series registered individually"), "{error}");
     let by_peer = || registry.metric("by_peer_total", "By peer.");
-    by_peer().family::<Counter, 1>(["peer"]).unwrap();
-    let error = by_peer().family::<Counter, 1>(["node"]).unwrap_err();
+    by_peer().keys(["peer"]).family_of::<Counter, [String; 1]>().unwrap();
+    let error = by_peer().keys(["node"]).family_of::<Counter, [String; 1]>().unwrap_err();
     let text = error.to_string();
     assert!(text.contains("[\"peer\"]") && text.contains("[\"node\"]"), "{text}");
     // Two variants with the same text would export two series under one name.
@@ -267,8 +290,8 @@ fn unusual_texts() -> Vec<String> {
 fn unusual_label_values_and_help_texts_are_escaped() {
     let registry = Registry::new();
     let engine = manual_engine(&registry);
-    let family: Family<Counter, 2> =
-        registry.metric("texts_total", "Texts.").family(["text", "again"]).unwrap();
+    let family: FamilyOf<Counter, [String; 2]> =
+        registry.metric("texts_total", "Texts.").keys(["text", "again"]).family_of().unwrap();
     for (index, text) in unusual_texts().iter().enumerate() {
         family.at([text, text]).add(index as u64 + 1);
         let help = format!("{text} is a \"help\" \\ with\na new line");

@@ -3,7 +3,7 @@
 
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
-use tachometer::{Counter, Family, Histogram, Registry, Unit};
+use tachometer::{FamilyOf, Histogram, Registry, Unit};
 use test_support::manual_engine;
 
 #[test]
@@ -34,8 +34,9 @@ fn handles_return_their_totals_before_and_after_a_snapshot() {
 #[test]
 fn each_timer_records_once_unless_it_is_discarded() {
     let registry = Registry::new();
-    let family = registry.metric("latency", "L.").unit(Unit::Nanoseconds).family(["route"]);
-    let family: Family<Histogram, 1> = family.unwrap();
+    let family =
+        registry.metric("latency", "L.").unit(Unit::Nanoseconds).keys(["route"]).family_of();
+    let family: FamilyOf<Histogram, [String; 1]> = family.unwrap();
     let series = family.handle(["/pay"]);
     let stopped = family.at(["/pay"]).start().stop() + series.start_owned().stop();
     assert_eq!((series.count(), series.sum()), (2, stopped.as_nanos() as f64));
@@ -79,12 +80,24 @@ fn timing_a_future_adds_only_a_constant_to_its_size() {
 }
 
 #[test]
-fn a_slice_needs_the_right_number_of_label_values() {
-    let sent: Family<Counter, 2> = Registry::new().metric("sent", "S.").family(["a", "b"]).unwrap();
-    sent.at_slice(&["x".to_owned(), "y".to_owned()]).unwrap().inc();
-    assert_eq!(sent.handle(["x", "y"]).value(), 1);
-    let error = sent.at_slice(&["x"]).unwrap_err().to_string();
-    assert!(error.contains("takes 2 label values, not 1"), "{error}");
+fn add_takes_any_integer_and_ignores_one_out_of_range() {
+    let registry = Registry::new();
+    let total = registry.counter("total", "A total.").unwrap();
+    let balance = registry.up_down_counter("balance", "A balance.").unwrap();
+    total.add("four".len());
+    total.add(1u8);
+    total.add(-1);
+    total.add(u128::MAX);
+    balance.add("four".len());
+    balance.add(-6i8);
+    balance.add(u64::MAX);
+    let group = tachometer::group();
+    group.add(&total, 2usize);
+    group.add(&total, -2);
+    group.add_signed(&balance, -1i16);
+    group.add_signed(&balance, u64::MAX);
+    drop(group);
+    assert_eq!((total.value(), balance.value()), (7, -3));
 }
 
 #[test]

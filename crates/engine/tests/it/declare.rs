@@ -6,7 +6,7 @@
 use std::time::Duration;
 use tachometer::declare::{Alert, Bound, Label, Panel, PanelKind, PanelUnit, Series};
 use tachometer::{
-    Counter, EnumFamily, Family, Gauge, Histogram, Kind, Registry, Unit, bundle, labels,
+    Counter, EnumFamily, FamilyOf, Gauge, Histogram, Kind, Registry, Unit, bundle, labels,
 };
 
 labels! {
@@ -20,7 +20,7 @@ bundle! {
         /// Reads by outcome.
         reads: EnumFamily<Counter, Outcome> = "reads_total" => asks("Do reads fail?"), headline();
         /// Reads by table.
-        tables: Family<Counter, 2> = "table_bytes_total", unit(Unit::Bytes), keys(["table", "kind"]);
+        tables: FamilyOf<Counter, [String; 2]> = "table_bytes_total", unit(Unit::Bytes), keys(["table", "kind"]);
         "State":
         /// The store's state.
         state: Gauge = "state" => states(&[(0.0, "down"), (1.0, "up")]);
@@ -168,7 +168,7 @@ bundle! {
     /// Settings on both sides of the arrow.
     struct MixedMetrics("mixed_") {
         /// Calls by peer.
-        calls: Family<Counter, 1> = "calls_total", headline(), keys(["peer"]) => limit(1), label("kind", "rpc");
+        calls: FamilyOf<Counter, [String; 1]> = "calls_total", headline(), keys(["peer"]) => limit(1), label("kind", "rpc");
         /// A name in the style of a recording rule.
         level: Gauge = "mixed:level";
     }

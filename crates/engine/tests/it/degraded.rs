@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 use tachometer::limits::{DEGRADATION_QUIET, DEGRADATION_RELAPSE};
-use tachometer::{Counter, Engine, Family, ManualClock, Metrics, Registry, SummaryFamily};
+use tachometer::{Counter, Engine, FamilyOf, ManualClock, Metrics, Registry, SummaryFamily};
 use tachometer_engine::diagnostics::{Level, Part, registry_condition};
 use tachometer_engine::runtime::EngineExt as _;
 use test_support::process::isolated_stderr;
@@ -134,8 +134,8 @@ fn a_full_family_degrades_only_its_own_engine() {
     let builder = Engine::builder().registry(&registry).manual(&clock).own_metrics(true);
     let full = builder.start().unwrap();
     let (other, _) = start_engine();
-    let users: Family<Counter, 1> =
-        registry.metric("logins_total", "Logins.").limit(2).family(["user"]).unwrap();
+    let users: FamilyOf<Counter, [String; 1]> =
+        registry.metric("logins_total", "Logins.").limit(2).keys(["user"]).family_of().unwrap();
     for user in ["a", "b"].iter() {
         users.at([user]).inc();
     }

@@ -6,8 +6,8 @@
 use std::num::NonZeroU32;
 use std::time::Duration;
 use tachometer::{
-    Buckets, Encoder, EnumFamily, Family, Histogram, ManualClock, OtlpEncoder, Precision, Registry,
-    Snapshot, StatsdEncoder, Temporality, Unit, group,
+    Buckets, Encoder, EnumFamily, FamilyOf, Histogram, ManualClock, OtlpEncoder, Precision,
+    Registry, Snapshot, StatsdEncoder, Temporality, Unit, group,
 };
 use tachometer::{JsonEncoder, JsonSnapshot, JsonValue};
 use tachometer_engine::columns::{LabelSums, RemovedSeries, SnapshotPreparer, SumOver};
@@ -50,7 +50,11 @@ fn every_handle_converts_to_the_unit_of_the_name() {
             let by_enum = metric("enum").enum_family::<Histogram, Side>().unwrap();
             by_enum.at(Side::Left).record_duration(QUARTER_SECOND);
             by_enum.handle(Side::Right).record_duration(QUARTER_SECOND);
-            let by_text = metric("text").limit(2).family::<Histogram, 1>(["side"]).unwrap();
+            let by_text = metric("text")
+                .limit(2)
+                .keys(["side"])
+                .family_of::<Histogram, [String; 1]>()
+                .unwrap();
             by_text.at(["left"]).record_duration(QUARTER_SECOND);
             by_text.handle(["right"]).record_duration(QUARTER_SECOND);
             by_text.at(["over the limit"]).record_duration(QUARTER_SECOND);
@@ -87,7 +91,8 @@ fn a_quantile_is_read_back_as_the_same_duration() {
 fn statics_and_bundles_convert_to_the_unit_of_the_name() {
     static SINGLE: Histogram = Histogram::new("a_seconds", "A.").unit(Unit::Seconds);
     static BY_ENUM: EnumFamily<Histogram, Side> = EnumFamily::new("b_seconds", "B.");
-    static BY_TEXT: Family<Histogram, 1> = Family::new("c_seconds", "C.", ["side"]);
+    static BY_TEXT: FamilyOf<Histogram, [String; 1]> =
+        FamilyOf::new("c_seconds", "C.").keys(&["side"]);
     tachometer::bundle! {
         struct DurationBundle("d_") {
             /// D.
@@ -254,7 +259,7 @@ fn durations_keep_a_series_from_expiring() {
     let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
     let engine = manual_engine_with_clock(&registry, &clock);
     let wait = registry.metric("wait_seconds", "Wait.").expire_after(Duration::from_secs(2));
-    let wait = wait.family::<Histogram, 1>(["side"]).unwrap();
+    let wait = wait.keys(["side"]).family_of::<Histogram, [String; 1]>().unwrap();
     let next_snapshot = || {
         clock.advance(Duration::from_secs(1));
         engine.refresh()
@@ -282,7 +287,11 @@ fn durations_keep_a_series_from_expiring() {
 fn a_removed_series_is_sent_in_the_new_unit() {
     let registry = Registry::new();
     let engine = manual_engine(&registry);
-    let wait = registry.metric("wait_seconds", "Wait.").family::<Histogram, 1>(["side"]).unwrap();
+    let wait = registry
+        .metric("wait_seconds", "Wait.")
+        .keys(["side"])
+        .family_of::<Histogram, [String; 1]>()
+        .unwrap();
     // The series is removed because its `member` handle is dropped.
     wait.member(["left"]).record(3);
     let mut removed = RemovedSeries::default();
@@ -311,7 +320,11 @@ fn a_sum_over_labels_keeps_the_integers_of_a_series_that_ended_before_the_first_
     for (name, sum) in [("wait_seconds", 3.25), ("wait_ms", 253.0), ("wait_us", 250_003.0)] {
         let registry = Registry::new();
         let engine = manual_engine(&registry);
-        let wait = registry.metric(name, "Wait.").family::<Histogram, 1>(["side"]).unwrap();
+        let wait = registry
+            .metric(name, "Wait.")
+            .keys(["side"])
+            .family_of::<Histogram, [String; 1]>()
+            .unwrap();
         let mut over = SumOver::new();
         over.add("side", name);
         let mut sums = LabelSums::new(&engine.handle(), &over).unwrap();

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 use tachometer::{
-    Counter, Engine, EnumFamily, Error, Family, Gauge, Histogram, ManualClock, Registry,
+    Counter, Engine, EnumFamily, Error, FamilyOf, Gauge, Histogram, ManualClock, Registry,
 };
 use test_support::{manual_engine, render_text};
 
@@ -35,13 +35,19 @@ fn builders_scopes_and_families_record_into_one_series() {
                 .add(8);
         },
         |registry| {
-            let family = registry.metric("calls_total", "Calls.").family(["user", "zone"]);
-            let family: Family<Counter, 2> = family.unwrap();
+            let family =
+                registry.metric("calls_total", "Calls.").keys(["user", "zone"]).family_of();
+            let family: FamilyOf<Counter, [String; 2]> = family.unwrap();
             family.at(["", ""]).add(16);
         },
         |registry| {
             let family = registry.metric("calls_total", "Calls.").label("host", "");
-            family.family::<Counter, 2>(["user", "zone"]).unwrap().handle(["", ""]).add(32);
+            family
+                .keys(["user", "zone"])
+                .family_of::<Counter, [String; 2]>()
+                .unwrap()
+                .handle(["", ""])
+                .add(32);
         },
     ];
     for first in 0..recorders.len() {
@@ -69,7 +75,8 @@ fn lookups_match_an_empty_value_against_a_missing_label() {
     registry.counter("calls_total", "Calls.").unwrap().add(4);
     assert_eq!(lines(&engine), ["calls_total 5", "calls_total{user=\"root\"} 2"]);
     registry.histogram("size", "Sizes.").unwrap().record(10);
-    let sizes: Family<Histogram, 1> = registry.metric("size", "Sizes.").family(["user"]).unwrap();
+    let sizes: FamilyOf<Histogram, [String; 1]> =
+        registry.metric("size", "Sizes.").keys(["user"]).family_of().unwrap();
     sizes.at([""]).record(20);
     sizes.at(["root"]).record(40);
     let now = engine.refresh();
@@ -97,7 +104,7 @@ fn a_gauge_family_shares_an_existing_gauge_and_leaves_its_neighbours_alone() {
     // This counter is stored next to the gauge, so a misplaced write would change it.
     registry.counter("next_total", "Next.").unwrap();
     let family = registry.metric("level", "Level.").limit(1).expire_after(Duration::from_secs(1));
-    let family: Family<Gauge, 1> = family.family(["tank"]).unwrap();
+    let family: FamilyOf<Gauge, [String; 1]> = family.keys(["tank"]).family_of().unwrap();
     level.set(1.5);
     // The first update adds the existing gauge to the family, and the second looks it up there.
     for _ in 0..2 {
@@ -117,7 +124,8 @@ fn a_gauge_family_shares_an_existing_gauge_and_leaves_its_neighbours_alone() {
 fn a_callback_gauge_does_not_make_a_family_full() {
     let registry = Registry::new();
     registry.metric("level", "Level.").gauge_from(|| 1.0).unwrap();
-    let family: Family<Gauge, 1> = registry.metric("level", "Level.").family(["tank"]).unwrap();
+    let family: FamilyOf<Gauge, [String; 1]> =
+        registry.metric("level", "Level.").keys(["tank"]).family_of().unwrap();
     // The callback gauge already has the empty label set and cannot be set, so this update goes to
     // the overflow series.
     family.at([""]).set(2.0);
@@ -139,8 +147,8 @@ fn a_constant_label_replaces_an_empty_label_and_is_omitted_if_empty_itself() {
 fn a_family_that_is_registered_for_each_update_stays_within_its_limit() {
     let registry = Registry::new();
     for call in 0..100 {
-        let family = registry.metric("calls_total", "Calls.").limit(2).family(["user"]);
-        let family: Family<Counter, 1> = family.unwrap();
+        let family = registry.metric("calls_total", "Calls.").limit(2).keys(["user"]).family_of();
+        let family: FamilyOf<Counter, [String; 1]> = family.unwrap();
         family.at([["", "root"][call % 2]]).inc();
     }
     assert_eq!(

@@ -10,7 +10,7 @@ use std::sync::Barrier;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 use tachometer::{
-    EnumFamily, Exemplar, Family, Histogram, ManualClock, ProcessSettings, Registry, Snapshot,
+    EnumFamily, Exemplar, FamilyOf, Histogram, ManualClock, ProcessSettings, Registry, Snapshot,
     Unit, group, labels,
 };
 use test_support::causality::SetOnDrop;
@@ -127,15 +127,15 @@ fn families_and_groups_record_exemplars() {
     let plain = registry.histogram("plain", "Values.").unwrap();
     let colors: EnumFamily<Histogram, Color> =
         registry.metric("colors", "Values.").enum_family().unwrap();
-    let peers: Family<Histogram, 1> = registry.metric("peers", "Values.").family(["peer"]).unwrap();
+    let peers: FamilyOf<Histogram, [String; 1]> =
+        registry.metric("peers", "Values.").keys(["peer"]).family_of().unwrap();
     let (trace, span) = ids(40, 9);
     for _ in 0..2 {
         colors.at(Color::Blue).record_with_exemplar(40, trace, span);
         peers.at(["a"]).record_with_exemplar(40, trace, span);
         peers.handle(["b"]).record_with_exemplar(40, trace, span);
-        let open = group();
-        open.record_with_exemplar(&plain, 40, trace, span);
-        // An update through the handle also joins the open group.
+        let _open = group();
+        plain.record_with_exemplar(40, trace, span);
         record(&plain, 80, 9);
     }
     let now = engine.refresh();
@@ -276,8 +276,12 @@ fn a_series_that_reuses_expired_storage_has_no_old_exemplars() {
     let registry = Registry::new();
     let clock = ManualClock::at(START);
     let engine = manual_engine_with_clock(&registry, &clock);
-    let family: Family<Histogram, 1> =
-        registry.metric("values", "By key.").expire_after(IDLE_TIMEOUT).family(["key"]).unwrap();
+    let family: FamilyOf<Histogram, [String; 1]> = registry
+        .metric("values", "By key.")
+        .expire_after(IDLE_TIMEOUT)
+        .keys(["key"])
+        .family_of()
+        .unwrap();
     for round in 0..20u64 {
         let key = format!("key-{round}");
         let record_value = |value| {
@@ -329,7 +333,7 @@ fn dropped_and_counted(records: u64) -> (u64, u64) {
     }
     let open = group();
     let (trace, span) = ids(5, 5);
-    open.record_with_exemplar(&histogram, 5, trace, span);
+    histogram.record_with_exemplar(5, trace, span);
     drop(open);
     let now = engine.refresh();
     assert!(exemplars_of(&now, "values").is_empty());

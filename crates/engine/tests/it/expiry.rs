@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 use tachometer::{
-    Counter, Engine, Family, Gauge, Histogram, ManualClock, Registry, Snapshot, UpDownCounter,
+    Counter, Engine, FamilyOf, Gauge, Histogram, ManualClock, Registry, Snapshot, UpDownCounter,
 };
 use test_support::causality::SetOnDrop;
 use test_support::manual_engine_with_clock;
@@ -54,9 +54,9 @@ impl Fixture {
         Fixture { registry, clock, engine }
     }
 
-    fn family<M: tachometer::Metric>(&self, name: &str, limit: usize) -> Family<M, 1> {
+    fn family<M: tachometer::Metric>(&self, name: &str, limit: usize) -> FamilyOf<M, [String; 1]> {
         let family = self.registry.metric(name, "By key.").limit(limit).expire_after(IDLE_TIMEOUT);
-        family.family(["key"]).unwrap()
+        family.keys(["key"]).family_of().unwrap()
     }
 
     /// Advances the clock by `duration` and takes a snapshot.
@@ -78,7 +78,7 @@ impl Fixture {
 #[test]
 fn an_idle_series_expires_and_restarts_from_zero() {
     let fixture = Fixture::new();
-    let family: Family<Counter, 1> = fixture.family("count_total", 10);
+    let family: FamilyOf<Counter, [String; 1]> = fixture.family("count_total", 10);
     family.at(["idle"]).add(5);
     family.at(["busy"]).add(5);
     fixture.snapshot_after(SECOND);
@@ -103,7 +103,7 @@ fn an_idle_series_expires_and_restarts_from_zero() {
 #[test]
 fn an_update_during_expiry_keeps_the_series() {
     let fixture = Fixture::new();
-    let family: Family<Counter, 1> = fixture.family("count_total", 10);
+    let family: FamilyOf<Counter, [String; 1]> = fixture.family("count_total", 10);
     family.at(["a"]).inc();
     fixture.snapshot_after(SECOND);
     for expected in 2..12 {
@@ -119,7 +119,7 @@ fn an_update_during_expiry_keeps_the_series() {
 #[test]
 fn a_series_with_a_handle_does_not_expire() {
     let fixture = Fixture::new();
-    let family: Family<Counter, 1> = fixture.family("count_total", 10);
+    let family: FamilyOf<Counter, [String; 1]> = fixture.family("count_total", 10);
     let handle = family.handle(["kept"]);
     let copy = handle.clone();
     drop(handle);
@@ -140,8 +140,8 @@ fn a_series_with_a_handle_does_not_expire() {
 #[test]
 fn a_member_series_is_removed_with_its_last_handle() {
     let fixture = Fixture::new();
-    let family: Family<Counter, 1> =
-        fixture.registry.metric("count_total", "By key.").family(["key"]).unwrap();
+    let family: FamilyOf<Counter, [String; 1]> =
+        fixture.registry.metric("count_total", "By key.").keys(["key"]).family_of().unwrap();
     let [first, second] = ["first", "second"].map(|key| family.member([key]));
     for _ in 0..5 {
         drop(fixture.snapshot_after(SECOND));
@@ -167,7 +167,7 @@ fn a_member_series_is_removed_with_its_last_handle() {
 #[test]
 fn a_gauge_expires_only_after_it_had_a_handle() {
     let fixture = Fixture::new();
-    let gauges: Family<Gauge, 1> = fixture.family("level", 10);
+    let gauges: FamilyOf<Gauge, [String; 1]> = fixture.family("level", 10);
     gauges.at(["open"]).add(3.0);
     gauges.at(["set once"]).set(16.0);
     let [kept, steady] = ["kept", "steady"].map(|key| gauges.handle([key]));
@@ -196,10 +196,10 @@ fn a_gauge_expires_only_after_it_had_a_handle() {
 #[test]
 fn every_kind_of_series_starts_from_zero_in_a_reused_slot() {
     let fixture = Fixture::new();
-    let counters: Family<Counter, 1> = fixture.family("count_total", 4);
-    let up_down: Family<UpDownCounter, 1> = fixture.family("balance", 4);
-    let gauges: Family<Gauge, 1> = fixture.family("level", 4);
-    let histograms: Family<Histogram, 1> = fixture.family("values", 4);
+    let counters: FamilyOf<Counter, [String; 1]> = fixture.family("count_total", 4);
+    let up_down: FamilyOf<UpDownCounter, [String; 1]> = fixture.family("balance", 4);
+    let gauges: FamilyOf<Gauge, [String; 1]> = fixture.family("level", 4);
+    let histograms: FamilyOf<Histogram, [String; 1]> = fixture.family("values", 4);
     for round in 0..12 {
         for index in 0..4 {
             let (key, value) = (format!("{round}-{index}"), 1_000 * (round + 1) + index);
@@ -236,8 +236,8 @@ fn every_kind_of_series_starts_from_zero_in_a_reused_slot() {
 #[test]
 fn a_series_recreated_between_two_snapshots_is_new() {
     let fixture = Fixture::new();
-    let histograms: Family<Histogram, 1> = fixture.family("values", 4);
-    let counters: Family<Counter, 1> = fixture.family("count_total", 4);
+    let histograms: FamilyOf<Histogram, [String; 1]> = fixture.family("values", 4);
+    let counters: FamilyOf<Counter, [String; 1]> = fixture.family("count_total", 4);
     let record_both = |value: u64, n: u64| {
         histograms.at(["a"]).record_n(value, n);
         counters.at(["a"]).add(n);
@@ -266,8 +266,8 @@ fn a_series_recreated_between_two_snapshots_is_new() {
 fn a_family_limited_to_100_series_counts_10_000_label_sets_exactly() {
     const LIMIT: usize = 100;
     let fixture = Fixture::new();
-    let counters: Family<Counter, 1> = fixture.family("count_total", LIMIT);
-    let histograms: Family<Histogram, 1> = fixture.family("values", LIMIT);
+    let counters: FamilyOf<Counter, [String; 1]> = fixture.family("count_total", LIMIT);
+    let histograms: FamilyOf<Histogram, [String; 1]> = fixture.family("values", LIMIT);
     let mut expired = BTreeMap::new();
     let mut live = BTreeMap::new();
     for round in 0..100u64 {
@@ -301,7 +301,7 @@ fn a_family_limited_to_100_series_counts_10_000_label_sets_exactly() {
 #[test]
 fn a_thread_does_not_write_to_its_old_slot_after_it_is_reused() {
     let fixture = Fixture::new();
-    let family: Family<Counter, 1> = fixture.family("count_total", 8);
+    let family: FamilyOf<Counter, [String; 1]> = fixture.family("count_total", 8);
     let (requests, request_receiver) = std::sync::mpsc::sync_channel::<(String, u64)>(0);
     let (done, acknowledged) = std::sync::mpsc::sync_channel(0);
     let thread_family = family.clone();
@@ -339,8 +339,8 @@ fn a_thread_does_not_write_to_its_old_slot_after_it_is_reused() {
 
 /// Families whose series are created and expire while threads record.
 struct Churn {
-    counters: Family<Counter, 1>,
-    histograms: Family<Histogram, 1>,
+    counters: FamilyOf<Counter, [String; 1]>,
+    histograms: FamilyOf<Histogram, [String; 1]>,
     /// The first of the keys that are in use now.
     first_key: AtomicU64,
     /// The number of calls to `record`.
@@ -396,8 +396,8 @@ fn no_update_is_lost_under_series_churn() {
         let fixture = Fixture::new();
         let metric = |name| fixture.registry.metric(name, "By key.").limit(40).expire_after(SECOND);
         let churn = Churn {
-            counters: metric("count_total").family(["key"]).unwrap(),
-            histograms: metric("values").family(["key"]).unwrap(),
+            counters: metric("count_total").keys(["key"]).family_of().unwrap(),
+            histograms: metric("values").keys(["key"]).family_of().unwrap(),
             first_key: AtomicU64::new(0),
             records: AtomicU64::new(0),
             sum: AtomicU64::new(0),
@@ -482,8 +482,8 @@ fn a_timer_that_outlives_its_series_records_in_no_later_one() {
 #[test]
 fn a_series_that_becomes_a_member_later_is_removed_with_its_last_handle() {
     let fixture = Fixture::new();
-    let family = fixture.registry.metric("jobs_total", "Jobs.").family(["key"]);
-    let family: Family<Counter, 1> = family.unwrap();
+    let family = fixture.registry.metric("jobs_total", "Jobs.").keys(["key"]).family_of();
+    let family: FamilyOf<Counter, [String; 1]> = family.unwrap();
     let earlier = family.handle(["a"]);
     family.member(["a"]).inc();
     assert_eq!(values_of(&fixture.expire_idle(), "jobs_total"), [("a".to_owned(), 1)].into());
@@ -528,9 +528,10 @@ fn a_series_that_cannot_expire_because_two_families_have_it_is_reported_once() {
             if expires {
                 metric = metric.expire_after(IDLE_TIMEOUT);
             }
-            let of_all: Family<Counter, 2> = metric.family(["shard", "key"]).unwrap();
-            let of_scope: Family<Counter, 1> =
-                scope.metric(name, "Calls.").family(["key"]).unwrap();
+            let of_all: FamilyOf<Counter, [String; 2]> =
+                metric.keys(["shard", "key"]).family_of().unwrap();
+            let of_scope: FamilyOf<Counter, [String; 1]> =
+                scope.metric(name, "Calls.").keys(["key"]).family_of().unwrap();
             for key in ["a", "b"] {
                 of_all.at(["7", key]).inc();
                 of_scope.at([key]).inc();

@@ -104,7 +104,7 @@ fn the_applications_metrics_evict_external_series() {
     registry.metric("d", "Mine.").label("peer", "x").gauge_from(|| 3.0).unwrap();
     // This family creates a series with the name and labels of an external one.
     let family = registry.metric("e_total", "From elsewhere.");
-    let family = family.family::<Counter, 1>(["peer"]).unwrap();
+    let family = family.keys(["peer"]).family_of::<Counter, [String; 1]>().unwrap();
     family.at(["x"]).add(2);
     for _ in 0..2 {
         let now = engine.refresh();

@@ -4,7 +4,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tachometer::{
-    Buckets, Engine, Error, FloatCounter, FloatFamily, FloatHistogram, ManualClock, Registry,
+    Buckets, Engine, Error, FamilyOf, FloatCounter, FloatHistogram, ManualClock, Registry,
     SummarySettings, TextEncoder, Unit, Unregister as _,
 };
 use tachometer_engine::columns::SnapshotExt as _;
@@ -92,12 +92,16 @@ fn a_float_histogram_takes_negative_values() {
 #[test]
 fn rejected_float_labels_go_to_the_overflow_series() {
     let registry = Registry::new();
-    let spent =
-        registry.metric("spent", "Spent.").limit(1).float_counter_family(&["shop"]).unwrap();
+    let spent = registry
+        .metric("spent", "Spent.")
+        .limit(1)
+        .keys(["shop"])
+        .family_of::<FloatCounter, Vec<String>>()
+        .unwrap();
     // Three updates overflow: one has too many label values, one has a value that is too long, and
     // `b` exceeds the limit of one series.
     spent.at(&["a", "b"]).add(0.5);
-    spent.at(&["x".repeat(5_000)]).add(1.0);
+    spent.at(&[&"x".repeat(5_000)]).add(1.0);
     spent.at(&["a"]).add(2.0);
     spent.at(&["b"]).add(4.0);
     let engine = manual_engine(&registry);
@@ -129,8 +133,16 @@ fn invalid_float_metrics_are_refused() {
     }
     for error in [
         metric("a-b").float_counter().unwrap_err(),
-        metric("a").float_histogram_family(&["le"], &[]).unwrap_err(),
-        metric("a").label("k", "v").float_counter_family(&["k"]).unwrap_err(),
+        metric("a")
+            .buckets(Buckets::computed(&[]))
+            .keys(["le"])
+            .family_of::<FloatHistogram, Vec<String>>()
+            .unwrap_err(),
+        metric("a")
+            .label("k", "v")
+            .keys(["k"])
+            .family_of::<FloatCounter, Vec<String>>()
+            .unwrap_err(),
     ] {
         assert!(matches!(error, Error::InvalidName { .. }), "{error}");
     }
@@ -195,9 +207,17 @@ fn whole_and_fractional_series_of_one_float_counter_keep_their_values() {
 fn a_removed_float_series_shows_its_final_value_once() {
     let registry = Registry::new();
     let scope = registry.scope([("group", "a")]).unwrap();
-    let spent = scope.metric("spent_total", "Spent.").float_counter_family(&["shop"]).unwrap();
-    let scores =
-        scope.metric("score", "Scores.").float_histogram_family(&["shop"], &[1.0]).unwrap();
+    let spent = scope
+        .metric("spent_total", "Spent.")
+        .keys(["shop"])
+        .family_of::<FloatCounter, Vec<String>>()
+        .unwrap();
+    let scores = scope
+        .metric("score", "Scores.")
+        .buckets(Buckets::computed(&[1.0]))
+        .keys(["shop"])
+        .family_of::<FloatHistogram, Vec<String>>()
+        .unwrap();
     let record = |value: f64| {
         spent.at(&["x"]).add(value);
         scores.at(&["x"]).record(value);
@@ -248,9 +268,17 @@ fn a_float_series_removed_before_its_first_snapshot_shows_its_final_value() {
     let engine = manual_engine(&registry);
     let scope = registry.scope([("group", "a")]).unwrap();
     let record = |value: f64, is_removed: bool| {
-        let spent = scope.metric("spent_total", "Spent.").float_counter_family(&["shop"]).unwrap();
-        let scores =
-            scope.metric("score", "Scores.").float_histogram_family(&["shop"], &[1.0]).unwrap();
+        let spent = scope
+            .metric("spent_total", "Spent.")
+            .keys(["shop"])
+            .family_of::<FloatCounter, Vec<String>>()
+            .unwrap();
+        let scores = scope
+            .metric("score", "Scores.")
+            .buckets(Buckets::computed(&[1.0]))
+            .keys(["shop"])
+            .family_of::<FloatHistogram, Vec<String>>()
+            .unwrap();
         spent.at(&["x"]).add(value);
         scores.at(&["x"]).record(value);
         assert!(!is_removed || spent.remove(&["x"]) && scores.remove(&["x"]));
@@ -279,7 +307,11 @@ fn a_removed_float_series_survives_unregistration_just_before_its_last_snapshot(
     let registry = Registry::new();
     let engine = manual_engine(&registry);
     let scope = registry.scope([("group", "a")]).unwrap();
-    let spent = scope.metric("spent_total", "Spent.").float_counter_family(&["shop"]).unwrap();
+    let spent = scope
+        .metric("spent_total", "Spent.")
+        .keys(["shop"])
+        .family_of::<FloatCounter, Vec<String>>()
+        .unwrap();
     spent.at(&["x"]).add(0.25);
     engine.refresh();
     spent.at(&["x"]).add(0.5);
@@ -294,7 +326,11 @@ fn a_removed_float_series_survives_unregistration_just_before_its_last_snapshot(
 fn the_unit_of_a_float_counter_does_not_depend_on_its_values() {
     let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
     let engine = manual_engine_with_clock(&registry, &clock);
-    let spent = registry.metric("spent_total", "Spent.").float_counter_family(&["shop"]).unwrap();
+    let spent = registry
+        .metric("spent_total", "Spent.")
+        .keys(["shop"])
+        .family_of::<FloatCounter, Vec<String>>()
+        .unwrap();
     spent.at(&["idle"]).add(2e10);
     spent.at(&["busy"]).add(5.0);
     let earlier = engine.refresh();
@@ -341,8 +377,12 @@ fn a_float_series_expires_only_without_handles_and_restarts_from_zero() {
     let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1)));
     let engine = manual_engine_with_clock(&registry, &clock);
     let metric = registry.metric("wait", "Waits.").expire_after(Duration::from_secs(5));
-    let waits = metric.float_histogram_family(&["route"], &[1.0]).unwrap();
-    let held = waits.at(&["held"]);
+    let waits = metric
+        .buckets(Buckets::computed(&[1.0]))
+        .keys(["route"])
+        .family_of::<FloatHistogram, Vec<String>>()
+        .unwrap();
+    let held = waits.handle(&["held"]);
     held.record(0.5);
     waits.at(&["idle"]).record(0.5);
     for _ in 0..10 {
@@ -368,7 +408,7 @@ tachometer::bundle! {
         /// Margins.
         margin: FloatHistogram = "margin", buckets(Buckets::Fixed(&[-1.0, 1.0]));
         /// Money spent by supplier.
-        paid: FloatFamily<FloatCounter> = "paid_total", keys(["supplier"]);
+        paid: FamilyOf<FloatCounter, Vec<String>> = "paid_total", keys(["supplier"]);
     }
 }
 

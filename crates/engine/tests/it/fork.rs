@@ -9,8 +9,8 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Mutex, mpsc};
 use std::time::Duration;
 use tachometer::{
-    Budget, Counter, Engine, Family, Gauge, Histogram, ProcessSettings, Registry, Snapshot,
-    UpDownCounter, group,
+    Budget, Counter, Engine, FamilyOf, FloatCounter, Gauge, Histogram, ProcessSettings, Registry,
+    Snapshot, UpDownCounter, group,
 };
 use tachometer_engine::adapter::when_running;
 use tachometer_engine::resources::{CpuUsage, MemoryUsage, Reservation};
@@ -25,8 +25,8 @@ struct Metrics {
     up_down: UpDownCounter,
     gauge: Gauge,
     histogram: Histogram,
-    family: Family<Counter, 1>,
-    sizes: Family<Histogram, 1>,
+    family: FamilyOf<Counter, [String; 1]>,
+    sizes: FamilyOf<Histogram, [String; 1]>,
 }
 
 impl Metrics {
@@ -37,8 +37,12 @@ impl Metrics {
             up_down: registry.up_down_counter("balance", "Up and down.").unwrap(),
             gauge: registry.gauge("level", "Set.").unwrap(),
             histogram: registry.histogram("values", "Values.").unwrap(),
-            family: registry.metric("by_peer_total", "By peer.").family(["peer"]).unwrap(),
-            sizes: registry.metric("sizes", "By peer.").family(["peer"]).unwrap(),
+            family: registry
+                .metric("by_peer_total", "By peer.")
+                .keys(["peer"])
+                .family_of()
+                .unwrap(),
+            sizes: registry.metric("sizes", "By peer.").keys(["peer"]).family_of().unwrap(),
             registry,
         }
     }
@@ -222,8 +226,9 @@ fn forking_is_safe_during_updates_and_snapshots() {
             // Register, look up labels and take snapshots, so that each lock that these operations
             // take is held during some fork.
             scope.spawn(|| {
-                let churn = metrics.registry.metric("churn_total", "Churned.").family(["key"]);
-                let churn: Family<Counter, 1> = churn.unwrap();
+                let churn =
+                    metrics.registry.metric("churn_total", "Churned.").keys(["key"]).family_of();
+                let churn: FamilyOf<Counter, [String; 1]> = churn.unwrap();
                 for number in 0.. {
                     if should_stop.load(Ordering::Relaxed) {
                         break;
@@ -445,7 +450,11 @@ fn a_child_keeps_standalone_gauges_and_counts_floats_from_zero() {
     use tachometer_engine::standalone::{Handle, Metric, Totals, Type};
     run_isolated(|| {
         let registry = Registry::new();
-        let spent = registry.metric("spent", "Spent.").float_counter_family(&["shop"]).unwrap();
+        let spent = registry
+            .metric("spent", "Spent.")
+            .keys(["shop"])
+            .family_of::<FloatCounter, Vec<String>>()
+            .unwrap();
         spent.at(&["north"]).add(8.0);
         let [gauge, counter] = [Type::SignedGauge, Type::Counter]
             .map(|value_type| Handle::from(Metric::new_series(value_type, (), &[""; 0])));

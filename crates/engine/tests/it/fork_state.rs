@@ -141,7 +141,8 @@ fn a_child_starts_summaries_peak_gauges_and_slowest_operations_from_zero() {
         let queue = registry.metric("queue", "Jobs.").peak_gauge().unwrap();
         let metric = |name| registry.metric(name, "Writes.").unit(Unit::Nanoseconds);
         let stages: EnumFamily<Histogram, Stage> = metric("stage_seconds").enum_family().unwrap();
-        let writes = Stages::new(&metric("write_seconds").histogram().unwrap(), &stages).unwrap();
+        let writes =
+            Stages::with_timing(&metric("write_seconds").timing().unwrap(), &stages).unwrap();
         let record = || {
             summary.record(900.0);
             queue.add(900.0);

@@ -13,7 +13,7 @@
 use std::time::Duration;
 use tachometer::limits::{ARENA_BYTES, MAX_SHARDS};
 use tachometer::{
-    Counter, Engine, Error, Family, Histogram, ManualClock, Precision, ProcessSettings, Registry,
+    Counter, Engine, Error, FamilyOf, Histogram, ManualClock, Precision, ProcessSettings, Registry,
 };
 use test_support::run_isolated;
 use test_support::{causality, conservation, manual_engine_with_own_metrics, stress_duration};
@@ -97,8 +97,8 @@ fn a_family_that_found_no_slot_grows_again_when_slots_are_free() {
         ProcessSettings::new().arena_bytes(ProcessSettings::MIN_ARENA_BYTES).apply().unwrap();
         let (registry, other) = (Registry::new(), Registry::new());
         let engine = manual_engine_with_own_metrics(&registry);
-        let sizes: Family<Histogram, 1> =
-            registry.metric("size", "Sizes.").family(["peer"]).unwrap();
+        let sizes: FamilyOf<Histogram, [String; 1]> =
+            registry.metric("size", "Sizes.").keys(["peer"]).family_of().unwrap();
         let register = |index: &usize| other.histogram(&format!("other_{index}"), "Other.").is_ok();
         // Use up all histogram slots, of which each series needs one.
         assert!((0..).take_while(register).count() > 0);
@@ -153,8 +153,8 @@ fn an_exemplar_that_does_not_fit_is_dropped_and_its_value_is_kept() {
         ProcessSettings::new().arena_bytes(bytes).apply().unwrap();
         let registry = Registry::new();
         let engine = manual_engine_with_own_metrics(&registry);
-        let family: Family<Histogram, 1> =
-            registry.metric("values", "Values.").family(["id"]).unwrap();
+        let family: FamilyOf<Histogram, [String; 1]> =
+            registry.metric("values", "Values.").keys(["id"]).family_of().unwrap();
         for id in 0..50 {
             family.at([&id.to_string()]).record_with_exemplar(id, [1; 16], [1; 8]);
         }

@@ -5,7 +5,7 @@ use std::num::NonZeroU32;
 use std::sync::Barrier;
 use std::time::Duration;
 use tachometer::{
-    Counter, EnumFamily, Family, Gauge, Histogram, Precision, Registry, Snapshot, Stamp, Unit,
+    Counter, EnumFamily, FamilyOf, Gauge, Histogram, Precision, Registry, Snapshot, Stamp, Unit,
     UpDownCounter, labels,
 };
 use test_support::manual_engine;
@@ -23,7 +23,8 @@ static LEVEL: Gauge = Gauge::new("static_level_ratio", "Set.").unit(Unit::Ratio)
 static VALUES: Histogram =
     Histogram::new("static_values_bytes", "Values.").unit(Unit::Bytes).precision(Precision::Three);
 static COLORS: EnumFamily<Counter, Color> = EnumFamily::new("static_colors_total", "By color.");
-static PEERS: Family<Counter, 1> = Family::new("static_peers_total", "By peer.", ["peer"]);
+static PEERS: FamilyOf<Counter, [String; 1]> =
+    FamilyOf::new("static_peers_total", "By peer.").keys(&["peer"]);
 
 struct Component {
     count: Counter,
@@ -31,7 +32,7 @@ struct Component {
     level: Gauge,
     values: Histogram,
     colors: EnumFamily<Counter, Color>,
-    peers: Family<Counter, 1>,
+    peers: FamilyOf<Counter, [String; 1]>,
 }
 
 impl Component {
@@ -45,7 +46,7 @@ impl Component {
             level: metric("static_level_ratio", "Set.").unit(Unit::Ratio).gauge().unwrap(),
             values: values.precision(Precision::Three).histogram().unwrap(),
             colors: metric("static_colors_total", "By color.").enum_family().unwrap(),
-            peers: metric("static_peers_total", "By peer.").family(["peer"]).unwrap(),
+            peers: metric("static_peers_total", "By peer.").keys(["peer"]).family_of().unwrap(),
         }
     }
 
@@ -141,7 +142,7 @@ struct UnusedHandles {
     count: Counter,
     values: Histogram,
     colors: EnumFamily<Counter, Color>,
-    peers: Family<Histogram, 1>,
+    peers: FamilyOf<Histogram, [String; 1]>,
     refused: Counter,
 }
 
@@ -152,7 +153,7 @@ impl UnusedHandles {
             count: Counter::new(name("count"), "Counted."),
             values: Histogram::new(name("values"), "Values."),
             colors: EnumFamily::new(name("colors"), "By color."),
-            peers: Family::new(name("peers"), "By peer.", ["peer"]),
+            peers: FamilyOf::new(name("peers"), "By peer.").keys(&["peer"]),
             refused: Counter::new(leaked(format!("fresh-refused-{round}")), "A dash."),
         }))
     }
@@ -360,8 +361,8 @@ fn a_handle_that_outlives_its_registry_does_not_affect_other_series() {
     let registry = Registry::new();
     let counter = registry.counter("count_total", "Counted.").unwrap();
     let values = registry.histogram("values", "Values.").unwrap();
-    let family: Family<Counter, 1> =
-        registry.metric("peers_total", "By peer.").family(["peer"]).unwrap();
+    let family: FamilyOf<Counter, [String; 1]> =
+        registry.metric("peers_total", "By peer.").keys(["peer"]).family_of().unwrap();
     drop(registry);
     // Meanwhile, another registry creates series and takes snapshots. Its series must not reuse the
     // storage that the handles still write to.

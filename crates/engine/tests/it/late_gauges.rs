@@ -1,15 +1,15 @@
 //! A snapshot shows no zero for a gauge that is created and set while the snapshot is taken.
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use tachometer::{Engine, Family, Gauge, Registry, Snapshot, Value};
+use tachometer::{Engine, FamilyOf, Gauge, Registry, Snapshot, Value};
 use tachometer_kernel::record::{Access, apply_shared};
 use test_support::causality::SetOnDrop;
 use test_support::loopback::{NEVER, wait_until};
 use test_support::run_isolated;
 
-fn start() -> (Engine, Family<Gauge, 1>) {
+fn start() -> (Engine, FamilyOf<Gauge, [String; 1]>) {
     let registry = Registry::new();
-    let lag = registry.metric("lag", "Lag.").limit(10_000).family(["peer"]).unwrap();
+    let lag = registry.metric("lag", "Lag.").limit(10_000).keys(["peer"]).family_of().unwrap();
     let builder = Engine::builder().registry(&registry).interval(NEVER).cut_timeout(NEVER);
     (builder.start().unwrap(), lag)
 }

@@ -245,8 +245,10 @@ fn the_next_engine_continues_from_the_previous_totals() {
     let registry = Registry::new();
     let counter = registry.counter("count_total", "Counted.").unwrap();
     let histogram = registry.histogram("values", "Values.").unwrap();
-    let family =
-        registry.metric("by_peer_total", "By peer.").family::<tachometer::Counter, 1>(["peer"]);
+    let family = registry
+        .metric("by_peer_total", "By peer.")
+        .keys(["peer"])
+        .family_of::<tachometer::Counter, [String; 1]>();
     let family = family.unwrap();
     let mut expected = 0;
     for round in 1..=4 {

@@ -6,7 +6,7 @@
 
 use tachometer::limits::{MAX_HELP_BYTES, MAX_HISTOGRAMS, MAX_LABEL_VALUE_BYTES, MAX_LABELS};
 use tachometer::{
-    Counter, Engine, EnumFamily, Error, Family, Gauge, Histogram, LabelEnum, Precision, Registry,
+    Counter, Engine, EnumFamily, Error, FamilyOf, Gauge, Histogram, LabelEnum, Precision, Registry,
     UpDownCounter,
 };
 use test_support::process::{configure_small_arenas, run_isolated};
@@ -52,10 +52,13 @@ fn a_family_past_its_limit_counts_in_its_overflow_series() {
     let registry = Registry::new();
     let engine = manual_engine_with_own_metrics(&registry);
     let metric = |name: &str| registry.metric(name, "By peer.").limit(3);
-    let counters: Family<Counter, 1> = metric("count_total").family(["peer"]).unwrap();
-    let up_down: Family<UpDownCounter, 1> = metric("balance").family(["peer"]).unwrap();
-    let gauges: Family<Gauge, 1> = metric("level").family(["peer"]).unwrap();
-    let histograms: Family<Histogram, 1> = metric("size").family(["peer"]).unwrap();
+    let counters: FamilyOf<Counter, [String; 1]> =
+        metric("count_total").keys(["peer"]).family_of().unwrap();
+    let up_down: FamilyOf<UpDownCounter, [String; 1]> =
+        metric("balance").keys(["peer"]).family_of().unwrap();
+    let gauges: FamilyOf<Gauge, [String; 1]> = metric("level").keys(["peer"]).family_of().unwrap();
+    let histograms: FamilyOf<Histogram, [String; 1]> =
+        metric("size").keys(["peer"]).family_of().unwrap();
     assert!(!render_text(&engine).contains("overflow=\"true\""), "no update has overflowed yet");
     for round in 0..4 {
         for peer in 0..10 {
@@ -85,8 +88,8 @@ fn a_family_past_its_limit_counts_in_its_overflow_series() {
     handle.add(5);
     assert_eq!(engine.refresh().counter_with("count_total", &overflow).unwrap(), 2 * 7 * 4 + 5);
     text_format::parse(&render_text(&engine));
-    let zero_limit: Family<Counter, 1> =
-        registry.metric("none_total", "No room.").limit(0).family(["peer"]).unwrap();
+    let zero_limit: FamilyOf<Counter, [String; 1]> =
+        registry.metric("none_total", "No room.").limit(0).keys(["peer"]).family_of().unwrap();
     zero_limit.at(["a"]).inc();
     assert_eq!(engine.refresh().counter_with("none_total", &overflow).unwrap(), 1);
 }
@@ -95,8 +98,8 @@ fn a_family_past_its_limit_counts_in_its_overflow_series() {
 fn a_label_value_that_is_too_long_counts_in_the_overflow_series() {
     let registry = Registry::new();
     let engine = manual_engine_with_own_metrics(&registry);
-    let family: Family<Counter, 2> =
-        registry.metric("count_total", "By peer.").family(["peer", "kind"]).unwrap();
+    let family: FamilyOf<Counter, [String; 2]> =
+        registry.metric("count_total", "By peer.").keys(["peer", "kind"]).family_of().unwrap();
     let text = "z".repeat(10_000);
     for _ in 0..5 {
         family.at([&text, "a"]).inc();
@@ -156,8 +159,8 @@ fn running_out_of_slots_loses_no_updates() {
         let engine = manual_engine_with_own_metrics(&registry);
         let global_engine = manual_engine(Registry::global());
         let existing_counter = registry.counter("kept_total", "From before.").unwrap();
-        let family: Family<Counter, 1> =
-            registry.metric("by_peer_total", "By peer.").family(["peer"]).unwrap();
+        let family: FamilyOf<Counter, [String; 1]> =
+            registry.metric("by_peer_total", "By peer.").keys(["peer"]).family_of().unwrap();
         family.at(["early"]).inc();
         let filler = Registry::new();
         let error = (0..).find_map(|index: usize| {

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 use tachometer::{
-    Counter, EnumFamily, Family, Histogram, ManualClock, Registry, UpDownCounter, labels,
+    Counter, EnumFamily, FamilyOf, Histogram, ManualClock, Registry, UpDownCounter, labels,
 };
 use test_support::process::{configure_small_arenas, run_isolated};
 use test_support::{manual_engine, manual_engine_with_clock};
@@ -33,8 +33,8 @@ fn dropped_families_leak_nothing_in_a_long_lived_thread() {
         let mut resident = Vec::new();
         for round in 0..30_000 {
             let registry = Registry::new();
-            let family: Family<Counter, 1> =
-                registry.metric("sent_total", "Sent.").family(["peer"]).unwrap();
+            let family: FamilyOf<Counter, [String; 1]> =
+                registry.metric("sent_total", "Sent.").keys(["peer"]).family_of().unwrap();
             family.at(["a"]).inc();
             family.at(["a"]).add(2);
             if round % 500 == 0 {
@@ -54,8 +54,8 @@ fn dropped_families_leak_nothing_in_a_long_lived_thread() {
 /// A later family with the same name and labels must not see the series of an earlier one.
 #[test]
 fn families_with_the_same_name_in_different_registries_are_independent() {
-    let family = |registry: &Registry| -> Family<Histogram, 1> {
-        registry.metric("size", "Size.").family(["peer"]).unwrap()
+    let family = |registry: &Registry| -> FamilyOf<Histogram, [String; 1]> {
+        registry.metric("size", "Size.").keys(["peer"]).family_of().unwrap()
     };
     let other_family = family(&Registry::new());
     for round in 1..200 {
@@ -122,10 +122,11 @@ fn a_static_keeps_the_series_that_it_shares() {
         let metric = |name: &str, help: &str| {
             Registry::global().metric(name, help).expire_after(IDLE_TIMEOUT)
         };
-        let by_name: Family<Counter, 1> =
-            metric("shared_total", "Shared.").family(["node"]).unwrap();
+        let by_name: FamilyOf<Counter, [String; 1]> =
+            metric("shared_total", "Shared.").keys(["node"]).family_of().unwrap();
         by_name.at(["only"]).inc();
-        let unlabelled: Family<Counter, 0> = metric("alone_total", "Alone.").family([]).unwrap();
+        let unlabelled: FamilyOf<Counter, [String; 0]> =
+            metric("alone_total", "Alone.").family_of().unwrap();
         unlabelled.at([]).inc();
         let clock = ManualClock::at(Duration::ZERO);
         let engine = manual_engine_with_clock(Registry::global(), &clock);
@@ -154,7 +155,7 @@ fn a_static_keeps_the_series_that_it_shares() {
 fn series_expire_on_time_under_a_new_engine() {
     let registry = Registry::new();
     let metric = registry.metric("count_total", "By key.").expire_after(IDLE_TIMEOUT);
-    let family: Family<Counter, 1> = metric.family(["key"]).unwrap();
+    let family: FamilyOf<Counter, [String; 1]> = metric.keys(["key"]).family_of().unwrap();
     let clock = ManualClock::at(Duration::ZERO);
     let engine = manual_engine_with_clock(&registry, &clock);
     clock.advance(Duration::from_secs(30 * 86_400));
@@ -177,7 +178,7 @@ fn series_expire_on_time_under_a_new_engine() {
 fn a_non_zero_up_down_counter_does_not_expire() {
     let registry = Registry::new();
     let metric = registry.metric("connections_open", "By peer.").expire_after(IDLE_TIMEOUT);
-    let open: Family<UpDownCounter, 1> = metric.family(["peer"]).unwrap();
+    let open: FamilyOf<UpDownCounter, [String; 1]> = metric.keys(["peer"]).family_of().unwrap();
     let clock = ManualClock::at(Duration::ZERO);
     let engine = manual_engine_with_clock(&registry, &clock);
     let expire_idle = || {

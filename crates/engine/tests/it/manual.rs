@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 use tachometer::{
-    Counter, Engine, Error, Family, Gauge, Histogram, ManualClock, Registry, Snapshot, Unit,
+    Counter, Engine, Error, FamilyOf, Gauge, Histogram, ManualClock, Registry, Snapshot, Unit,
 };
 use test_support::random::Random;
 use test_support::{manual_engine, manual_engine_with_clock, render_text, text_format};
@@ -24,7 +24,7 @@ fn scrape_responses() -> Vec<Vec<u8>> {
     let waits = waits.label("queue", "in").histogram().unwrap();
     let sizes =
         registry.metric("size_bytes", "By peer.").unit(Unit::Bytes).expire_after(IDLE_TIMEOUT);
-    let sizes: Family<Histogram, 1> = sizes.family(["peer"]).unwrap();
+    let sizes: FamilyOf<Histogram, [String; 1]> = sizes.keys(["peer"]).family_of().unwrap();
     let builder = Engine::builder().registry(&registry).label("node", "n-1").manual(&clock);
     let engine = builder.start().unwrap();
     let mut encoder = tachometer::TextEncoder::new();
@@ -68,8 +68,8 @@ fn a_single_handle_and_a_family_share_a_series() {
     let engine = manual_engine(&registry);
     let alone = registry.metric("count_total", "Counted.").label("peer", "a").counter().unwrap();
     alone.add(1);
-    let family: Family<Counter, 1> =
-        registry.metric("count_total", "Counted.").family(["peer"]).unwrap();
+    let family: FamilyOf<Counter, [String; 1]> =
+        registry.metric("count_total", "Counted.").keys(["peer"]).family_of().unwrap();
     family.at(["a"]).add(10);
     family.at(["b"]).add(5);
     let again = registry.metric("count_total", "Counted.").label("peer", "b").counter().unwrap();
@@ -77,12 +77,14 @@ fn a_single_handle_and_a_family_share_a_series() {
     alone.add(100);
     let sizes = registry.metric("size", "Sizes.").label("peer", "a").histogram().unwrap();
     sizes.record(1);
-    let by_peer: Family<Histogram, 1> = registry.metric("size", "Sizes.").family(["peer"]).unwrap();
+    let by_peer: FamilyOf<Histogram, [String; 1]> =
+        registry.metric("size", "Sizes.").keys(["peer"]).family_of().unwrap();
     by_peer.at(["a"]).record(2);
     let level = registry.metric("level", "Set.").label("peer", "a").gauge().unwrap();
     level.set(1.0);
     let beside = registry.counter("beside_total", "In the next slot.").unwrap();
-    let levels: Family<Gauge, 1> = registry.metric("level", "Set.").family(["peer"]).unwrap();
+    let levels: FamilyOf<Gauge, [String; 1]> =
+        registry.metric("level", "Set.").keys(["peer"]).family_of().unwrap();
     levels.at(["a"]).add(2.0);
     let now = engine.refresh();
     assert_eq!(now.counter_with("count_total", &[("peer", "a")]).unwrap(), 111);
@@ -102,8 +104,8 @@ fn series_get_the_labels_of_their_engine_and_scopes() {
     registry.metric("count_total", "Counted.").label("node", "own").counter().unwrap().add(1);
     scope.counter("count_total", "Counted.").unwrap().add(2);
     inner.metric("count_total", "Counted.").label("zone", "z").counter().unwrap().add(3);
-    let family: Family<Counter, 1> =
-        inner.metric("by_peer_total", "By peer.").family(["peer"]).unwrap();
+    let family: FamilyOf<Counter, [String; 1]> =
+        inner.metric("by_peer_total", "By peer.").keys(["peer"]).family_of().unwrap();
     family.at(["p"]).add(4);
     let clock = ManualClock::at(START);
     let builder = Engine::builder().registry(&inner).label("node", "n-1").label("cluster", "c");
@@ -203,9 +205,9 @@ fn numbers_are_written_in_their_exported_unit() {
     let registry = Registry::new();
     let engine = manual_engine(&registry);
     let seconds = |name: &str| registry.metric(name, "In nanoseconds.").unit(Unit::Nanoseconds);
-    seconds("busy_seconds_total").counter().unwrap().add(1_234_567_890_123_456_789);
-    seconds("whole_seconds_total").counter().unwrap().add(3_000_000_000);
-    seconds("drift_seconds").up_down_counter().unwrap().add(-1_000_000_001);
+    seconds("busy_seconds_total").counter().unwrap().add(1_234_567_890_123_456_789_u64);
+    seconds("whole_seconds_total").counter().unwrap().add(3_000_000_000_u64);
+    seconds("drift_seconds").up_down_counter().unwrap().add(-1_000_000_001_i64);
     seconds("least_seconds").up_down_counter().unwrap().add(i64::MIN);
     seconds("lag_seconds").gauge().unwrap().set(2_500_000_000.0);
     let wait = seconds("wait_seconds").histogram().unwrap();

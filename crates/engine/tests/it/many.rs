@@ -5,7 +5,7 @@
 
 use std::sync::mpsc;
 use std::time::Duration;
-use tachometer::{Counter, Engine, Family, Gauge, Registry, Snapshot, UpDownCounter, group};
+use tachometer::{Counter, Engine, FamilyOf, Gauge, Registry, Snapshot, UpDownCounter, group};
 use tachometer_engine::columns::SnapshotExt as _;
 use test_support::manual_engine;
 use test_support::run_isolated;
@@ -145,8 +145,8 @@ fn series_in_high_slots_expire_and_restart_from_zero() {
                 registry.metric("first", "Early.").label("at", index.to_string()).gauge().unwrap()
             })
             .collect();
-        let late: Family<Counter, 1> =
-            registry.metric("late_total", "Late.").family(["at"]).unwrap();
+        let late: FamilyOf<Counter, [String; 1]> =
+            registry.metric("late_total", "Late.").keys(["at"]).family_of().unwrap();
         let engine = manual_engine(&registry);
         for (round, gauge) in first.iter().enumerate().take(6) {
             let member = late.member(["7"]);

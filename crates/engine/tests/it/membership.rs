@@ -3,7 +3,7 @@
 
 use tachometer::catalogue::hotstuff2::{HotStuffMetrics, Message, VotePhase};
 use tachometer::catalogue::raft::{NodeState, RaftMetrics, Rpc, RpcError};
-use tachometer::{Counter, Engine, Family, Registry};
+use tachometer::{Counter, Engine, FamilyOf, Registry};
 use test_support::{manual_engine, render_text};
 
 /// The number of snapshots after which an unused series has been removed.
@@ -70,7 +70,8 @@ fn the_series_of_a_raft_peer_are_removed_with_its_last_handle() {
 #[test]
 fn a_member_that_returns_immediately_keeps_its_values() {
     let registry = Registry::new();
-    let sent: Family<Counter, 1> = registry.metric("sent_total", "Sent.").family(["peer"]).unwrap();
+    let sent: FamilyOf<Counter, [String; 1]> =
+        registry.metric("sent_total", "Sent.").keys(["peer"]).family_of().unwrap();
     let engine = manual_engine(&registry);
     sent.member(["n2"]).add(5);
     engine.refresh();
@@ -131,7 +132,8 @@ fn hotstuff_peer_and_validator_series_are_created_and_removed_with_their_handles
 #[test]
 fn removing_members_does_not_affect_the_others() {
     let registry = Registry::new();
-    let sent: Family<Counter, 1> = registry.metric("sent_total", "Sent.").family(["peer"]).unwrap();
+    let sent: FamilyOf<Counter, [String; 1]> =
+        registry.metric("sent_total", "Sent.").keys(["peer"]).family_of().unwrap();
     let engine = manual_engine(&registry);
     let threads: u64 = 3;
     let rounds: u64 = 2_000;

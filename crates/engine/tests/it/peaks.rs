@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use tachometer::{Engine, Family, Histogram, ManualClock, Peaks, Registry, Snapshot, Unit};
+use tachometer::{Engine, FamilyOf, Histogram, ManualClock, Peaks, Registry, Snapshot, Unit};
 use tachometer_engine::external::{CollectedFamily, CollectedValue, Publisher};
 use tachometer_engine::runtime::EngineExt as _;
 use test_support::loopback::WAIT_TIMEOUT;
@@ -135,7 +135,7 @@ fn no_peak_is_lost_while_threads_update_and_snapshots_are_taken() {
 fn each_series_of_a_selected_histogram_has_a_maximum_for_as_long_as_it_exists() {
     let registry = Registry::new();
     let metric = registry.metric("wait_seconds", "Waits.").expire_after(Duration::from_secs(100));
-    let waits: Family<Histogram, 1> = metric.family(["route"]).unwrap();
+    let waits: FamilyOf<Histogram, [String; 1]> = metric.keys(["route"]).family_of().unwrap();
     registry.histogram("size", "Not selected.").unwrap().record(1);
     let (engine, _) = start(&registry, "wait*");
     for (route, millis) in [("a", 250), ("a", 3), ("b", 1_500)] {
@@ -195,7 +195,8 @@ fn a_metric_that_conflicts_with_a_max_series_is_kept_and_reported() {
 #[test]
 fn a_maximum_is_in_exactly_the_snapshots_that_have_its_histogram() {
     let registry = Registry::new();
-    let jobs: Family<Histogram, 1> = registry.metric("job", "Jobs.").family(["result"]).unwrap();
+    let jobs: FamilyOf<Histogram, [String; 1]> =
+        registry.metric("job", "Jobs.").keys(["result"]).family_of().unwrap();
     let (engine, _) = start(&registry, "job");
     jobs.at(["failed"]).record(4);
     jobs.remove(["failed"]);

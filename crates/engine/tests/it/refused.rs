@@ -4,8 +4,7 @@
 
 use tachometer::limits::MAX_REJECTED;
 use tachometer::{
-    Counter, EnumFamily, Error, Family, Gauge, Histogram, Registry, TypedFamily, Unit,
-    UpDownCounter,
+    Counter, EnumFamily, Error, FamilyOf, Gauge, Histogram, Registry, Unit, UpDownCounter,
 };
 use test_support::run_isolated;
 use test_support::{manual_engine_with_own_metrics, render_text, text_format};
@@ -25,10 +24,14 @@ static BAD_NAME: Histogram = Histogram::new("9-bad", "Its name is wrong.");
 static BAD_UNIT: UpDownCounter = UpDownCounter::new("bad_unit", "No suffix.").unit(Unit::Bytes);
 static BAD_GAUGE: Gauge = Gauge::new("bad gauge", "A space.");
 static BAD_ENUM: EnumFamily<Counter, Color> = EnumFamily::new("bad-enum", "A dash.");
-static BAD_FAMILY: Family<Counter, 1> = Family::new("bad-family", "A dash.", ["peer"]);
-static BAD_LEVELS: Family<Gauge, 1> = Family::new("bad-levels", "A dash.", ["peer"]);
-static BY_PEER: Family<Counter, 1> = Family::new("by_peer_total", "By peer.", ["peer"]);
-static BY_NODE: Family<Counter, 1> = Family::new("by_peer_total", "By peer.", ["node"]);
+static BAD_FAMILY: FamilyOf<Counter, [String; 1]> =
+    FamilyOf::new("bad-family", "A dash.").keys(&["peer"]);
+static BAD_LEVELS: FamilyOf<Gauge, [String; 1]> =
+    FamilyOf::new("bad-levels", "A dash.").keys(&["peer"]);
+static BY_PEER: FamilyOf<Counter, [String; 1]> =
+    FamilyOf::new("by_peer_total", "By peer.").keys(&["peer"]);
+static BY_NODE: FamilyOf<Counter, [String; 1]> =
+    FamilyOf::new("by_peer_total", "By peer.").keys(&["node"]);
 
 #[test]
 fn a_rejected_static_handle_is_listed_and_its_updates_are_counted() {
@@ -108,7 +111,8 @@ fn record_through_rejected_handles(count: usize) {
         let histogram = Histogram::new(name("histogram"), "Refused.");
         let colors: EnumFamily<Counter, Color> = EnumFamily::new(name("enum"), "Refused.");
         let sizes: EnumFamily<Histogram, Color> = EnumFamily::new(name("sizes"), "Refused.");
-        let peers: Family<Counter, 1> = Family::new(name("family"), "Refused.", ["peer"]);
+        let peers: FamilyOf<Counter, [String; 1]> =
+            FamilyOf::new(name("family"), "Refused.").keys(&["peer"]);
         for round in 0..4 {
             counter.inc();
             gauge.set(1.0);
@@ -156,7 +160,8 @@ fn rejections_beyond_the_listing_limit_are_still_counted() {
         // Beyond the listing limit, rejected handles share their storage. A rejected gauge must not
         // store its value there, because that would corrupt the counts.
         let level: Gauge = Gauge::new("refused level", "Refused.");
-        let levels: Family<Gauge, 1> = Family::new("refused levels", "Refused.", ["peer"]);
+        let levels: FamilyOf<Gauge, [String; 1]> =
+            FamilyOf::new("refused levels", "Refused.").keys(&["peer"]);
         level.set(1e300);
         level.add(1.0);
         levels.at(["a"]).set(1e300);
@@ -171,9 +176,10 @@ fn rejections_beyond_the_listing_limit_are_still_counted() {
 fn registering_a_static_with_an_invalid_name_returns_the_error() {
     static COUNTER: Counter = Counter::new("bad-counter", "A dash.");
     static NAMELESS: Counter = Counter::new("", "No name.");
-    static TYPED: TypedFamily<Counter, (u64, bool)> =
-        TypedFamily::new("bad-typed", "A dash.", ["peer", "ok"]);
-    static BAD_LABEL: Family<Counter, 1> = Family::new("label_total", "A dash.", ["bad-label"]);
+    static TYPED: FamilyOf<Counter, (u64, bool)> =
+        FamilyOf::new("bad-typed", "A dash.").keys(&["peer", "ok"]);
+    static BAD_LABEL: FamilyOf<Counter, [String; 1]> =
+        FamilyOf::new("label_total", "A dash.").keys(&["bad-label"]);
     run_isolated(|| {
         for (name, result) in [
             ("bad-counter", COUNTER.register()),

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 use tachometer::{
-    Counter, Engine, EnumFamily, Error, Family, Histogram, ManualClock, Precision, Registry,
+    Counter, Engine, EnumFamily, Error, FamilyOf, Histogram, ManualClock, Precision, Registry,
     RegistrySettings, Snapshot,
 };
 use test_support::run_isolated;
@@ -16,10 +16,12 @@ static EXPLICIT: Histogram =
 static OVERRIDDEN: Histogram =
     Histogram::new("settings_named", "Is overruled.").precision(Precision::Three);
 static SIDES: EnumFamily<Histogram, Side> = EnumFamily::new("settings_sides", "By side.");
-static PEERS: Family<Histogram, 1> = Family::new("settings_peers", "By peer.", ["peer"]);
-static DEFAULT_LIMIT: Family<Counter, 1> = Family::new("settings_few_total", "By peer.", ["peer"]);
-static EXPLICIT_LIMIT: Family<Counter, 1> =
-    Family::new("settings_some_total", "By peer.", ["peer"]).limit(3);
+static PEERS: FamilyOf<Histogram, [String; 1]> =
+    FamilyOf::new("settings_peers", "By peer.").keys(&["peer"]);
+static DEFAULT_LIMIT: FamilyOf<Counter, [String; 1]> =
+    FamilyOf::new("settings_few_total", "By peer.").keys(&["peer"]);
+static EXPLICIT_LIMIT: FamilyOf<Counter, [String; 1]> =
+    FamilyOf::new("settings_some_total", "By peer.").keys(&["peer"]).limit(3);
 
 fn snapshot(registry: &Registry) -> std::sync::Arc<Snapshot> {
     let clock = ManualClock::at(Duration::ZERO);
@@ -111,7 +113,8 @@ fn settings_apply_to_a_registry_and_its_scopes() {
     view.configure(settings).unwrap();
     view.histogram("raft_batch", "Batches.").unwrap().record(1_000_003);
     registry.histogram("size", "Sizes.").unwrap().record(1_000_003);
-    let family = view.metric("wait", "Waits.").family::<Histogram, 1>(["peer"]).unwrap();
+    let family =
+        view.metric("wait", "Waits.").keys(["peer"]).family_of::<Histogram, [String; 1]>().unwrap();
     family.clone().at(["p"]).record(1_000_003);
     let sides = registry.metric("raft_sides", "By side.").enum_family::<Histogram, Side>().unwrap();
     sides.clone().at(Side::Right).record(7);

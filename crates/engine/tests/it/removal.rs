@@ -2,16 +2,17 @@
 
 use std::time::Duration;
 use tachometer::{
-    Counter, Engine, Family, Gauge, Histogram, Kind, ManualClock, Metric, Registry, UpDownCounter,
+    Buckets, Counter, Engine, FamilyOf, FloatCounter, FloatHistogram, Gauge, Histogram, Kind,
+    ManualClock, Metric, Registry, UpDownCounter,
 };
 use tachometer_engine::adapter::register_slot;
 use tachometer_engine::naming::registered_names;
 use test_support::{manual_engine, manual_engine_with_clock, render_text};
 
 /// Registers the family `m` with the label `k`. Its series expire after 60 idle seconds.
-fn family<M: Metric>(registry: &Registry, limit: usize) -> Family<M, 1> {
+fn family<M: Metric>(registry: &Registry, limit: usize) -> FamilyOf<M, [String; 1]> {
     let metric = registry.metric("m", "Help.").limit(limit).expire_after(Duration::from_secs(60));
-    metric.family(["k"]).unwrap()
+    metric.keys(["k"]).family_of().unwrap()
 }
 
 /// Takes a snapshot, and returns its sample lines in the text format.
@@ -117,8 +118,10 @@ fn setting_a_gauge_after_forget_cancels_its_removal() {
 
 #[test]
 fn a_decrement_goes_to_the_overflow_series_if_its_increment_did() {
-    let by_lookup = |open: &Family<UpDownCounter, 1>, client: &str, n| open.at([client]).add(n);
-    let by_handle = |open: &Family<UpDownCounter, 1>, client: &str, n| open.handle([client]).add(n);
+    let by_lookup =
+        |open: &FamilyOf<UpDownCounter, [String; 1]>, client: &str, n| open.at([client]).add(n);
+    let by_handle =
+        |open: &FamilyOf<UpDownCounter, [String; 1]>, client: &str, n| open.handle([client]).add(n);
     for add in [by_lookup, by_handle] {
         let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
         let (engine, open) = (manual_engine_with_clock(&registry, &clock), family(&registry, 1));
@@ -267,14 +270,25 @@ fn the_update_after_a_lookup_of_a_float_survives_a_removal_by_another_thread() {
     let registry = Registry::new();
     let engine = manual_engine(&registry);
     let scope = registry.scope([("group", "g")]).unwrap();
-    let spent = scope.metric("spent", "Cost.").float_counter_family(&["k", "empty"]).unwrap();
-    let scores = scope.metric("scores", "Scores.").float_histogram_family(&["k"], &[1.0]).unwrap();
+    let spent = scope
+        .metric("spent", "Cost.")
+        .keys(["k", "empty"])
+        .family_of::<FloatCounter, Vec<String>>()
+        .unwrap();
+    let scores = scope
+        .metric("scores", "Scores.")
+        .buckets(Buckets::computed(&[1.0]))
+        .keys(["k"])
+        .family_of::<FloatHistogram, Vec<String>>()
+        .unwrap();
 
     let counter = spent.at(&["a", ""]);
+    counter.add(8.0);
     remove_elsewhere(&engine, || assert!(spent.remove(&["a", ""])));
     counter.add(0.5);
     counter.add(1.0);
     let histogram = scores.at(&["a"]);
+    histogram.record(8.0);
     remove_elsewhere(&engine, || scores.clear());
     histogram.record(0.25);
     histogram.record(0.125);
@@ -287,28 +301,30 @@ fn the_update_after_a_lookup_of_a_float_survives_a_removal_by_another_thread() {
 
 #[test]
 fn a_float_handle_that_was_kept_does_not_bring_its_series_back() {
-    let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
-    let engine = manual_engine_with_clock(&registry, &clock);
-    let spent = registry.metric("spent", "Cost.").float_counter_family(&["k"]).unwrap();
+    let registry = Registry::new();
+    let engine = manual_engine(&registry);
+    let spent = registry
+        .metric("spent", "Cost.")
+        .keys(["k"])
+        .family_of::<FloatCounter, Vec<String>>()
+        .unwrap();
     let add_in_vain = |handle: tachometer::FloatCounter| {
         handle.add(1.0);
         engine.refresh();
         assert_eq!(lines(&engine), [""; 0]);
     };
 
-    let removed_here = spent.at(&["a"]);
+    let removed_here = spent.handle(&["a"]);
     spent.clear();
     add_in_vain(removed_here);
 
-    let [used, unused] = ["a", "b"].map(|value| spent.at(&[value]));
+    let [used, unused] = ["a", "b"].map(|value| spent.handle(&[value]));
     used.add(1.0);
     remove_elsewhere(&engine, || spent.clear());
     add_in_vain(used);
-    clock.advance(Duration::from_secs(60));
-    engine.refresh();
     add_in_vain(unused);
 
-    let unregistered = spent.at(&["a"]);
+    let unregistered = spent.handle(&["a"]);
     remove_elsewhere(&engine, || spent.unregister());
     add_in_vain(unregistered);
 }
@@ -317,8 +333,9 @@ fn a_float_handle_that_was_kept_does_not_bring_its_series_back() {
 fn a_float_update_survives_a_removal_despite_other_lookups_and_removals_before_it() {
     let registry = Registry::new();
     let engine = manual_engine(&registry);
-    let [spent, other] = ["spent", "other"]
-        .map(|name| registry.metric(name, "Cost.").float_counter_family(&["k"]).unwrap());
+    let [spent, other] = ["spent", "other"].map(|name| {
+        registry.metric(name, "Cost.").keys(["k"]).family_of::<FloatCounter, Vec<String>>().unwrap()
+    });
     let cost = || {
         other.at(&["x"]).add(1.0);
         spent.at(&["b"]).add(1.0);
@@ -327,6 +344,7 @@ fn a_float_update_survives_a_removal_despite_other_lookups_and_removals_before_i
         engine.refresh();
         5.0
     };
+    spent.at(&["a"]).add(1.0);
     spent.at(&["a"]).add(cost());
     assert_eq!(lines(&engine), [r#"other{k="x"} 1"#, r#"spent{k="a"} 5"#]);
 }

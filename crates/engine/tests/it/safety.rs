@@ -5,8 +5,8 @@
 use std::sync::Barrier;
 use std::time::Duration;
 use tachometer::{
-    Buckets, Counter, EnumFamily, Family, Gauge, Histogram, LabelEnum, ManualClock, Precision,
-    Registry, Snapshot, Unit, UpDownCounter, group,
+    Buckets, Counter, EnumFamily, FamilyOf, FloatCounter, Gauge, Histogram, LabelEnum, ManualClock,
+    Precision, Registry, Snapshot, Unit, UpDownCounter, group,
 };
 use test_support::process::isolated_stderr;
 use test_support::{manual_engine, manual_engine_with_clock, run_isolated};
@@ -59,7 +59,11 @@ fn precision_has_no_effect_on_a_registered_handle() {
         }
         record_in_every_way(&by_enum.handle(Side::Right).precision(late));
 
-        let by_text = metric("by_text").family::<Histogram, 1>(["side"]).unwrap().precision(late);
+        let by_text = metric("by_text")
+            .keys(["side"])
+            .family_of::<Histogram, [String; 1]>()
+            .unwrap()
+            .precision(late);
         for &value in VALUES.iter() {
             by_text.at(["left"]).record(value);
         }
@@ -87,7 +91,7 @@ fn setters_have_no_effect_on_a_static_handle_after_its_first_use() {
         by_enum.register().unwrap();
         record_in_every_way(&by_enum.handle(Side::Right));
 
-        let by_text = Family::<Histogram, 1>::new("by_text", "Sizes.", ["side"]);
+        let by_text = FamilyOf::<Histogram, [String; 1]>::new("by_text", "Sizes.").keys(&["side"]);
         by_text.register().unwrap();
         let by_text = by_text.precision(Precision::Three).limit(0);
         by_text.register().unwrap();
@@ -118,14 +122,18 @@ fn an_ignored_setter_logs_one_warning() {
             histogram.precision(Precision::One).buckets(Buckets::Fixed(&[1.0])).record(1);
             let by_enum = metric("e_total").enum_family::<Counter, Side>().unwrap();
             by_enum.unit(Unit::Bytes).at(Side::Right).inc();
-            let by_text = metric("f").family::<Gauge, 1>(["side"]).unwrap();
+            let by_text = metric("f").keys(["side"]).family_of::<Gauge, [String; 1]>().unwrap();
             by_text.limit(1).expire_after(Duration::ZERO).at(["left"]).set(1.0);
-            metric("g").limit(5).family::<UpDownCounter, 1>(["side"]).unwrap();
-            metric("g").limit(6).family::<UpDownCounter, 1>(["side"]).unwrap();
+            metric("g").limit(5).keys(["side"]).family_of::<UpDownCounter, [String; 1]>().unwrap();
+            metric("g").limit(6).keys(["side"]).family_of::<UpDownCounter, [String; 1]>().unwrap();
         }
         // These handles are not registered yet, so their setters take effect without a warning.
         Histogram::new("h_bytes", "Help.").unit(Unit::Bytes).precision(Precision::One).record(1);
-        Family::<Counter, 1>::new("i_total", "Help.", ["side"]).limit(1).at(["left"]).inc();
+        FamilyOf::<Counter, [String; 1]>::new("i_total", "Help.")
+            .keys(&["side"])
+            .limit(1)
+            .at(["left"])
+            .inc();
 
         let now = manual_engine(&registry).refresh();
         assert_eq!(now.counter("a_total"), Ok(6));
@@ -164,7 +172,10 @@ fn series_shared_with_an_enum_family_do_not_expire() {
             }
         };
         let calls = || registry.metric("calls_total", "Calls.");
-        let by_text = calls().expire_after(Duration::from_secs(1)).family::<Counter, 1>(["side"]);
+        let by_text = calls()
+            .expire_after(Duration::from_secs(1))
+            .keys(["side"])
+            .family_of::<Counter, [String; 1]>();
         let by_text = by_text.unwrap();
         by_text.at(["left"]).inc();
         by_text.at(["right"]).inc();
@@ -290,30 +301,31 @@ fn threads_that_race_for_the_first_update_lose_nothing() {
 }
 
 #[test]
-fn a_label_value_is_read_once_and_before_the_lookup() {
-    struct Label<F>(F);
+fn a_label_value_is_hashed_before_the_lookup() {
+    struct Label(Box<dyn Fn()>);
 
-    impl<F: Fn() -> &'static str> AsRef<str> for Label<F> {
-        fn as_ref(&self) -> &str {
-            self.0()
+    impl std::hash::Hash for Label {
+        fn hash<H: std::hash::Hasher>(&self, _: &mut H) {
+            self.0();
+        }
+    }
+
+    impl std::fmt::Display for Label {
+        fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+            f.write_str("north")
         }
     }
 
     run_isolated(|| {
         let registry = Registry::new();
         let engine = manual_engine(&registry);
-        let spent = registry.metric("spent_total", "Spent.").float_counter_family(&["shop"]);
-        let spent = spent.unwrap();
-        spent.at(&["north"]).add(1.0);
-        let calls = std::cell::Cell::new(0);
-        let label = Label(|| {
-            calls.set(calls.get() + 1);
-            // If this closure ran inside an update, the snapshot would wait for that update, time
-            // out and be incomplete.
-            assert!(engine.refresh().is_complete());
-            "north"
-        });
-        spent.at(&[label]).add(1.0);
-        assert_eq!((calls.get(), spent.at(&["north"]).value()), (1, 2.0));
+        let spent: FamilyOf<FloatCounter, tachometer::Displayed<Label>> =
+            registry.metric("spent_total", "Spent.").keys(["shop"]).family_of().unwrap();
+        // If this closure ran inside an update, the snapshot would wait for that update, time out
+        // and be incomplete.
+        let label = Label(Box::new(move || assert!(engine.refresh().is_complete())));
+        spent.at(&label).add(1.0);
+        spent.at(&label).add(1.0);
+        assert_eq!(spent.at(&label).value(), 2.0);
     });
 }

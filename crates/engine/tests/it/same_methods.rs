@@ -7,9 +7,9 @@ use std::pin::pin;
 use std::task::{Context, Waker};
 use std::time::Duration;
 use tachometer::{
-    Buckets, Counter, Engine, EnumFamily, Family, FamilyOf, FloatCounter, FloatHistogram, Gauge,
-    Histogram, IntGauge, IntHistogram, Labels, Metrics, Registry, StageTimer, Stages, Timing,
-    TypedFamily, Unit, UpDownCounter, Value, group,
+    Buckets, Counter, Engine, EnumFamily, FamilyOf, FloatCounter, FloatHistogram, Gauge, Histogram,
+    IntGauge, IntHistogram, Labels, Metrics, Registry, StageTimer, Stages, Timing, Unit,
+    UpDownCounter, Value, group,
 };
 use test_support::{manual_engine, run_isolated};
 
@@ -54,7 +54,7 @@ fn spawn(future: impl Future<Output = u8> + Send + 'static) {
 macro_rules! counter {
     ($it:expr, $has_exemplar:expr) => {{
         $it.inc();
-        $it.add(1 << 40);
+        $it.add(1_u64 << 40);
         $it.inc_by(3);
         $it.inc_by(["a", "b"].len());
         $it.inc_by(4_u8);
@@ -222,7 +222,7 @@ macro_rules! everywhere {
                     FamilyOf::new("by_key_seconds", "By key.").keys(&["key", "number"])
                         $(.buckets(Buckets::Fixed($buckets)))?;
                 check!(engine, "by_key_seconds", $kind, BY_KEY.at(("a", 1)), stays: false);
-                BY_KEY.register_now().unwrap();
+                BY_KEY.register().unwrap();
 
                 // The label is hashed, so only its lookup has its text.
                 let metric = registry.metric("hashed_seconds", "Hashed.").keys(["key"]);
@@ -308,9 +308,9 @@ macro_rules! in_other_families {
             let registry = Registry::new();
             let engine = &manual_engine(&registry);
             let metric = |name| registry.metric(name, "By key.");
-            let family: Family<$type, 1> = metric("strings").family(["key"]).unwrap();
+            let family: FamilyOf<$type, [String; 1]> = metric("strings").keys(["key"]).family_of().unwrap();
             check!(engine, "strings", $kind, family.at(["a"]), stays: false);
-            let family: TypedFamily<$type, u8> = metric("typed").typed_family::<_, u8>(["key"]).unwrap();
+            let family: FamilyOf<$type, u8> = metric("typed").keys(["key"]).family_of().unwrap();
             check!(engine, "typed", $kind, family.at(1), stays: false);
             let family: EnumFamily<$type, Only> = metric("enums").enum_family().unwrap();
             check!(engine, "enums", $kind, family.at(Only::One), stays: false);
@@ -337,17 +337,22 @@ fn histograms() {
 }
 
 #[test]
-fn no_method_hides_the_register_of_a_bundles_field() {
-    use tachometer::BundleField as _;
-    let registry = Registry::new();
-    let metric = |name| registry.metric(name, "A field.");
-    Timing::register(metric("a_seconds")).unwrap().register_now().unwrap();
-    IntGauge::register(metric("b")).unwrap().register_now().unwrap();
-    IntHistogram::register(metric("c")).unwrap().register_now().unwrap();
-    FloatCounter::register(metric("d")).unwrap().register_now().unwrap();
-    FloatHistogram::register(metric("e")).unwrap().register_now().unwrap();
-    FamilyOf::<Counter, Only>::register(metric("f")).unwrap().register_now().unwrap();
-    assert_eq!(manual_engine(&registry).refresh().len(), 6);
+fn every_static_has_register() {
+    static A: Timing = Timing::new("a_seconds", "A.");
+    static B: IntGauge = IntGauge::new("b", "B.");
+    static C: IntHistogram = IntHistogram::new("c", "C.", BOUNDS);
+    static D: FloatCounter = FloatCounter::new("d", "D.");
+    static E: FloatHistogram = FloatHistogram::new("e", "E.", BOUNDS);
+    static F: FamilyOf<Counter, Only> = FamilyOf::new("f", "F.");
+    run_isolated(|| {
+        let results =
+            [A.register(), B.register(), C.register(), D.register(), E.register(), F.register()];
+        results.into_iter().for_each(Result::unwrap);
+        let now = manual_engine(Registry::global()).refresh();
+        let counts =
+            ["a_seconds", "b", "c", "d", "e", "f"].map(|name| now.select(name, &[]).count());
+        assert_eq!(counts, [1; 6]);
+    });
 }
 
 #[test]
@@ -405,7 +410,9 @@ fn timings_and_integer_gauges_work_with_groups_laps_and_stages() {
         let registry = Registry::new();
         let engine = manual_engine(&registry);
         let index = registry.metric("index", "An index.").int_gauge().unwrap();
-        group().set(&index, 7.0);
+        let open = group();
+        index.set(7);
+        drop(open);
         assert_eq!(index.value(), 7);
 
         let timing = |name| registry.metric(name, "Time.").buckets(buckets).timing().unwrap();
@@ -436,8 +443,8 @@ fn a_rejected_static_of_floats_counts_its_updates_and_writes_no_other_series() {
         static UNNAMED: FamilyOf<Timing, u8> =
             FamilyOf::new("unnamed", "No keys.").buckets(Buckets::Fixed(BOUNDS));
         static SUMS: FamilyOf<FloatCounter, u8> = FamilyOf::new("sums", "No keys.");
-        assert!(SPENT.register_now().is_err() && UNSORTED.register_now().is_err());
-        assert!(UNNAMED.register_now().is_err() && SUMS.register_now().is_err());
+        assert!(SPENT.register().is_err() && UNSORTED.register().is_err());
+        assert!(UNNAMED.register().is_err() && SUMS.register().is_err());
 
         let mut neighbours = Vec::new();
         for round in 0..2 {

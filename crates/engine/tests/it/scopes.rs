@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 use std::time::Duration;
-use tachometer::{Counter, Engine, Family, ManualClock, Registry};
+use tachometer::{Counter, Engine, FamilyOf, ManualClock, Registry};
 use test_support::manual_engine;
 
 const NAMES: [&str; 3] = ["a", "b", "c"];
@@ -27,7 +27,9 @@ fn counter(
     let metric = scope.metric("events_total", "Events.");
     let metric = on_metric.iter().fold(metric, |metric, (name, value)| metric.label(*name, *value));
     match member {
-        Some((name, value)) => metric.family::<Counter, 1>([name]).unwrap().handle([value]),
+        Some((name, value)) => {
+            metric.keys([name]).family_of::<Counter, [String; 1]>().unwrap().handle([value])
+        }
         None => metric.counter().unwrap(),
     }
 }
@@ -78,9 +80,9 @@ fn unregistering_a_family_series_keeps_the_series_of_other_scopes_and_metrics() 
     let registry = Registry::new();
     let engine = manual_engine(&registry);
     let groups_and_names = [("1", "a_total"), ("1", "b_total"), ("2", "a_total")];
-    let families = groups_and_names.map(|(group, name)| -> Family<Counter, 1> {
+    let families = groups_and_names.map(|(group, name)| -> FamilyOf<Counter, [String; 1]> {
         let scope = registry.scope([("group", group)]).unwrap();
-        scope.metric(name, "Sent.").family(["peer"]).unwrap()
+        scope.metric(name, "Sent.").keys(["peer"]).family_of().unwrap()
     });
     families.iter().for_each(|family| family.at(["x"]).add(5));
     families[0].handle(["x"]).unregister();

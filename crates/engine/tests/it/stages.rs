@@ -5,8 +5,8 @@ use std::thread;
 use std::time::Duration;
 use tachometer::limits::SLOWEST_OPERATIONS;
 use tachometer::{
-    BundleField, Clock as _, Counter, Engine, EnumFamily, Gauge, Histogram, LabelEnum, ManualClock,
-    Metric, Registry, SlowOperation, Snapshot, StageTimer, Stages, Stamp, Unit, labels,
+    Clock as _, Counter, Engine, EnumFamily, FamilyOf, Gauge, Histogram, LabelEnum, ManualClock,
+    Metric, Registry, SlowOperation, Snapshot, StageTimer, Stages, Stamp, Timing, Unit, labels,
 };
 use test_support::counting::allocations;
 use test_support::{manual_engine, run_isolated};
@@ -25,9 +25,8 @@ const MS: Duration = Duration::from_millis(1);
 fn register<M: Metric, S: LabelEnum>(scope: &Registry, name: &str) -> Result<Stages<S>, String> {
     let metric = |name| scope.metric(name, "Writes.").unit(Unit::Nanoseconds);
     let stages: EnumFamily<M, S> = metric(name).enum_family().unwrap();
-    // Released programs can rely on the argument's type being inferred.
-    let total = BundleField::register(metric("write_seconds")).unwrap();
-    Stages::new(&total, &stages).map_err(|error| error.to_string())
+    let total = metric("write_seconds").timing().unwrap();
+    Stages::with_timing(&total, &stages).map_err(|error| error.to_string())
 }
 
 fn register_histograms(scope: &Registry) -> Stages<Stage> {
@@ -136,25 +135,24 @@ fn an_unregistered_series_displaces_no_operations() {
 
 #[test]
 fn stages_can_be_built_from_static_handles() {
-    static TOTAL: Histogram = Histogram::new("total_seconds", "Total.").unit(Unit::Nanoseconds);
+    static TOTAL: Timing = Timing::new("total_seconds", "Total.");
     static STAGES: EnumFamily<Histogram, Stage> =
         EnumFamily::new("stage_seconds", "Stages.").unit(Unit::Nanoseconds);
     run_isolated(|| {
-        finish(&Stages::new(&TOTAL, &STAGES).unwrap(), 9, 1_000);
+        finish(&Stages::with_timing(&TOTAL, &STAGES).unwrap(), 9, 1_000);
         assert_eq!(ids(&manual_engine(Registry::global()).refresh()), [9]);
     });
 }
 
 #[test]
 fn the_total_can_be_a_series_of_a_static_family() {
-    static TOTAL: EnumFamily<Histogram, SingleStage> =
-        EnumFamily::new("total_seconds", "Total.").unit(Unit::Nanoseconds);
+    static TOTAL: FamilyOf<Timing, SingleStage> = FamilyOf::new("total_seconds", "Total.");
     static STAGES: EnumFamily<Histogram, Stage> =
         EnumFamily::new("stage_seconds", "Stages.").unit(Unit::Nanoseconds);
     run_isolated(|| {
         let total = TOTAL.handle(SingleStage::Only);
         total.register().unwrap();
-        finish(&Stages::new(&total, &STAGES).unwrap(), 9, 1_000);
+        finish(&Stages::with_timing(&total, &STAGES).unwrap(), 9, 1_000);
         let now = manual_engine(Registry::global()).refresh();
         assert_eq!((now.slowest()[0].metric(), ids(&now)), ("total_seconds", vec![9]));
         assert_eq!(now.select("total_seconds", &[]).count(), 1);
@@ -165,14 +163,14 @@ fn the_total_can_be_a_series_of_a_static_family() {
 fn unsuitable_metrics_are_rejected() {
     let registry = Registry::new();
     let _writes = register_histograms(&registry);
-    let untimed = registry.histogram("size", "Sizes.").unwrap();
-    let stages = registry.metric("stage_seconds", "Writes.").unit(Unit::Nanoseconds);
-    let stages: EnumFamily<Histogram, Stage> = stages.enum_family().unwrap();
+    let total = registry.metric("write_seconds", "Writes.").timing().unwrap();
+    let untimed: EnumFamily<Histogram, Stage> =
+        registry.metric("size", "Sizes.").enum_family().unwrap();
     for (error, expected) in [
         (register::<Histogram, SingleStage>(&registry, "a_seconds").unwrap_err(), "already has"),
         (register::<Histogram, NineStages>(&registry, "b_seconds").unwrap_err(), "the limit is 8"),
         (register::<Gauge, Stage>(&registry, "c_seconds").unwrap_err(), "histograms or counters"),
-        (Stages::new(&untimed, &stages).unwrap_err().to_string(), "Unit::Nanoseconds"),
+        (Stages::with_timing(&total, &untimed).unwrap_err().to_string(), "Unit::Nanoseconds"),
     ] {
         assert!(error.contains(expected), "{error}");
     }

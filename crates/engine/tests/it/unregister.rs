@@ -6,7 +6,7 @@ use std::time::Duration;
 use tachometer::Unregister as _;
 use tachometer::catalogue::hotstuff2::HotStuffMetrics;
 use tachometer::catalogue::raft::{NodeState, RaftMetrics, Rpc};
-use tachometer::{Counter, Error, Family, Registry, Snapshot, Unit};
+use tachometer::{Counter, Error, FamilyOf, Registry, Snapshot, Unit};
 use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::naming::registered_names;
 use tachometer_kernel::locks;
@@ -222,7 +222,8 @@ fn a_collector_stops_with_its_handle_or_its_scope() {
 #[test]
 fn static_handles_still_record_after_unregister() {
     static JOBS: Counter = Counter::new("jobs_total", "Jobs.");
-    static SENT: Family<Counter, 1> = Family::new("sent_total", "Sent.", ["peer"]);
+    static SENT: FamilyOf<Counter, [String; 1]> =
+        FamilyOf::new("sent_total", "Sent.").keys(&["peer"]);
     run_isolated(|| {
         let engine = manual_engine(Registry::global());
         JOBS.inc();

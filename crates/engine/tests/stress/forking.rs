@@ -4,7 +4,7 @@ use super::while_running;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, mpsc};
 use std::time::Duration;
-use tachometer::{Counter, Engine, Family, Registry, SummarySettings, group};
+use tachometer::{Counter, Engine, FamilyOf, Registry, SummarySettings, group};
 use tachometer_engine::standalone::{SeriesMap, Type};
 use test_support::forked::{ChildExit, run_forked};
 use test_support::loopback::NEVER;
@@ -19,8 +19,8 @@ fn children_find_no_lock_held() {
         let registry = Registry::new();
         let engine = Engine::builder().registry(&registry).interval(Duration::from_millis(1));
         let _engine = engine.start().unwrap();
-        let sent: Family<Counter, 1> =
-            registry.metric("sent_total", "Messages.").family(["peer"]).unwrap();
+        let sent: FamilyOf<Counter, [String; 1]> =
+            registry.metric("sent_total", "Messages.").keys(["peer"]).family_of().unwrap();
         let map = SeriesMap::new(Type::Counter, ());
         let sizes = registry.summary("size", "Sizes.", SummarySettings::new()).unwrap();
         let use_locks = |peer: &str| {

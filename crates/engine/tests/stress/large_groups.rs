@@ -59,7 +59,7 @@ fn groups_with_many_updates_of_every_kind_are_atomic() {
                 group.add(counter, 1);
                 group.record(&sizes, 7);
                 group.record_n(&sizes, 8, 2);
-                group.set(&level, f64::from(n));
+                level.set(f64::from(n));
                 spent.add(0.5);
             }
         };

@@ -5,9 +5,7 @@ use super::while_running;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
-use tachometer::{
-    Buckets, Family, FamilyOf, Histogram, Operations, Registry, Timing, UpDownCounter,
-};
+use tachometer::{Buckets, FamilyOf, Histogram, Operations, Registry, Timing, UpDownCounter};
 use test_support::{manual_engine, run_isolated};
 
 /// Keeps `item` for a while, and returns one that this thread or another has passed earlier.
@@ -22,8 +20,8 @@ fn each_owned_timer_is_counted_although_its_series_is_removed_when_idle() {
         let registry = Registry::new();
         let engine = manual_engine(&registry);
         let waits = registry.metric("wait", "Waits.").expire_after(Duration::ZERO);
-        let waits = waits.limit(10_000).family(["key"]);
-        let waits: Family<Histogram, 1> = waits.unwrap();
+        let waits = waits.limit(10_000).keys(["key"]).family_of();
+        let waits: FamilyOf<Histogram, [String; 1]> = waits.unwrap();
         let (steps, places) = (AtomicU64::new(0), [const { Mutex::new(None) }; 61]);
         let (mut last, mut counted) = (engine.refresh(), 0);
         let mut count = || {
@@ -37,8 +35,11 @@ fn each_owned_timer_is_counted_although_its_series_is_removed_when_idle() {
                 let step = steps.fetch_add(1, Ordering::Relaxed);
                 // Only its timers keep a series, and each key rests for most of the time.
                 let key = step / 8 % 2_000;
-                let handle = if key.is_multiple_of(2) { Family::member } else { Family::handle };
-                let timer = handle(&waits, [&key.to_string()]).start_owned();
+                let text = key.to_string();
+                let is_owned = key.is_multiple_of(2);
+                let handle = if is_owned { waits.member([&text]) } else { waits.handle([&text]) };
+                let timer = handle.start_owned();
+                drop(handle);
                 drop(exchange(&places, step, timer));
             },
             |_| count(),

@@ -5,7 +5,9 @@
 use super::while_running;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
-use tachometer::{Counter, Engine, Family, Registry, group};
+use tachometer::{
+    Buckets, Counter, Engine, FamilyOf, FloatCounter, FloatHistogram, Registry, group,
+};
 use test_support::loopback::NEVER;
 use test_support::run_isolated;
 
@@ -88,11 +90,18 @@ fn updates_that_race_with_a_removal_are_not_lost() {
         let registry = Registry::new();
         let engine = Engine::builder().registry(&registry).interval(NEVER).cut_timeout(NEVER);
         let engine = engine.start().unwrap();
-        let sent: Family<Counter, 1> =
-            registry.metric("sent_total", "Messages.").family(["peer"]).unwrap();
-        let spent =
-            registry.metric("spent_total", "Cost.").float_counter_family(&["peer"]).unwrap();
-        let sizes = registry.metric("size", "Sizes.").float_histogram_family(&["peer"], &[1.0]);
+        let sent: FamilyOf<Counter, [String; 1]> =
+            registry.metric("sent_total", "Messages.").keys(["peer"]).family_of().unwrap();
+        let spent = registry
+            .metric("spent_total", "Cost.")
+            .keys(["peer"])
+            .family_of::<FloatCounter, Vec<String>>()
+            .unwrap();
+        let sizes = registry
+            .metric("size", "Sizes.")
+            .buckets(Buckets::computed(&[1.0]))
+            .keys(["peer"])
+            .family_of::<FloatHistogram, Vec<String>>();
         let sizes = sizes.unwrap();
         let (mut last, mut seen) = (engine.refresh(), [0; 3]);
         let mut take_snapshot = || {

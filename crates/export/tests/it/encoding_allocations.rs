@@ -7,9 +7,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer::{
-    Counter, CsvEncoder, Encoder, Engine, Family, Gauge, GraphiteEncoder, Histogram, InfluxEncoder,
-    ManualClock, OtlpEncoder, Precision, Registry, Snapshot, StatsdEncoder, Temporality, Unit,
-    UpDownCounter,
+    Counter, CsvEncoder, Encoder, Engine, FamilyOf, Gauge, GraphiteEncoder, Histogram,
+    InfluxEncoder, ManualClock, OtlpEncoder, Precision, Registry, Snapshot, StatsdEncoder,
+    Temporality, Unit, UpDownCounter,
 };
 use test_support::counting::allocations;
 use test_support::manual_engine_with_clock;
@@ -18,7 +18,7 @@ const START: Duration = Duration::from_secs(1_700_000_000);
 
 /// One metric of each kind, including a family of 100 series.
 struct Workload {
-    peers: Family<Counter, 1>,
+    peers: FamilyOf<Counter, [String; 1]>,
     balance: UpDownCounter,
     level: Gauge,
     busy: Counter,
@@ -39,7 +39,7 @@ impl Workload {
             metric.precision(precision).histogram().unwrap()
         });
         Workload {
-            peers: peers.family(["peer"]).unwrap(),
+            peers: peers.keys(["peer"]).family_of().unwrap(),
             balance: registry.up_down_counter("balance", "Up and down.").unwrap(),
             level: registry.gauge("level", "Set.").unwrap(),
             busy: busy.counter().unwrap(),

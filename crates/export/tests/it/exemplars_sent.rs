@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::time::{Duration, SystemTime};
 use tachometer::RemoteWriteVersion::{V1, V2};
 use tachometer::{
-    Encoder as _, Exemplar, Family, Histogram, ManualClock, ProtobufEncoder, Registry,
+    Encoder as _, Exemplar, FamilyOf, Histogram, ManualClock, ProtobufEncoder, Registry,
     RemoteWriteEncoder, RemoteWriteVersion, Snapshot, Unit,
 };
 use tachometer_export::remote_write::{downgrade, fall_back_to_classic};
@@ -238,7 +238,8 @@ fn classic_histogram_exemplars_are_sent_with_their_buckets() {
 fn symbols_are_not_duplicated_however_requests_are_split() {
     let (registry, clock) = (Registry::new(), ManualClock::at(1_700_000_000 * SECOND));
     let engine = manual_engine_with_clock(&registry, &clock);
-    let peers: Family<Histogram, 1> = registry.metric("peers", "By.").family(["peer"]).unwrap();
+    let peers: FamilyOf<Histogram, [String; 1]> =
+        registry.metric("peers", "By.").keys(["peer"]).family_of().unwrap();
     for peer in 0..40u64 {
         // Several series share the same IDs.
         let (trace, span) = ids(peer / 3 + 64);
@@ -314,7 +315,7 @@ fn prometheus_scrapes_exemplars_from_protobuf() {
     // This Prometheus version keeps only the first bucket exemplar of a native histogram, so each
     // series gets one. The last is in the `+Inf` bucket.
     let wait = registry.metric("wait_seconds", "Waited.").unit(Unit::Nanoseconds);
-    let wait: Family<Histogram, 1> = wait.family(["peer"]).unwrap();
+    let wait: FamilyOf<Histogram, [String; 1]> = wait.keys(["peer"]).family_of().unwrap();
     let values = [600, 70_000, 2_600_000, 20_000_000_000];
     for &value in values.iter() {
         record(&wait.handle([&value.to_string()]), value);

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tachometer::RemoteWriteVersion::{V1, V2};
 use tachometer::{
-    Encoder as _, Engine, FloatFamily, FloatHistogram, ManualClock, OpenMetricsEncoder,
+    Buckets, Encoder as _, Engine, FamilyOf, FloatHistogram, ManualClock, OpenMetricsEncoder,
     OtlpEncoder, ProtobufEncoder, Registry, RemoteWriteEncoder, RemoteWriteVersion, Snapshot,
 };
 use tachometer_engine::columns::{LabelSums, SumOver};
@@ -127,7 +127,7 @@ fn each_format_has_an_exemplar_in_the_bucket_that_counts_it() {
 
 /// A family whose series can be exported separately or as their sum.
 struct Peers {
-    wait: FloatFamily<FloatHistogram>,
+    wait: FamilyOf<FloatHistogram, Vec<String>>,
     clock: ManualClock,
     engine: Engine,
     sums: Option<LabelSums>,
@@ -138,7 +138,11 @@ impl Peers {
         let (registry, clock) = (Registry::new(), ManualClock::at(now() - Duration::from_secs(60)));
         let engine = manual_engine_with_clock(&registry, &clock);
         let wait = registry.metric("wait_seconds", "Waited.");
-        let wait = wait.float_histogram_family(&["peer"], &[0.1, 0.25, 0.75, 2.5]).unwrap();
+        let wait = wait
+            .buckets(Buckets::computed(&[0.1, 0.25, 0.75, 2.5]))
+            .keys(["peer"])
+            .family_of::<FloatHistogram, Vec<String>>()
+            .unwrap();
         let mut sum_over = SumOver::default();
         sum_over.add("peer", "*");
         let sums = is_summed.then(|| LabelSums::new(&engine.handle(), &sum_over).unwrap());

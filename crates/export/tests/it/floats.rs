@@ -3,9 +3,9 @@
 use serde_json::{Value as Json, json};
 use std::sync::Arc;
 use tachometer::{
-    CsvEncoder, Encoder, GraphiteEncoder, InfluxEncoder, JsonEncoder, JsonSnapshot, JsonValue,
-    Kind, OpenMetricsEncoder, OtlpEncoder, ProtobufEncoder, Registry, RemoteWriteEncoder,
-    RemoteWriteVersion, Snapshot, StatsdEncoder, SummarySettings, Temporality,
+    CsvEncoder, Encoder, FloatCounter, GraphiteEncoder, InfluxEncoder, JsonEncoder, JsonSnapshot,
+    JsonValue, Kind, OpenMetricsEncoder, OtlpEncoder, ProtobufEncoder, Registry,
+    RemoteWriteEncoder, RemoteWriteVersion, Snapshot, StatsdEncoder, SummarySettings, Temporality,
 };
 use tachometer_export::remote_write::downgrade;
 use test_support::floats::{self, BOUNDS, Operation};
@@ -49,7 +49,11 @@ fn every_format_delivers_the_recorded_values() {
 fn a_fractional_increase_does_not_resend_other_series() {
     let registry = Registry::new();
     let engine = manual_engine(&registry);
-    let spent = registry.metric("spent_total", "").float_counter_family(&["shop"]).unwrap();
+    let spent = registry
+        .metric("spent_total", "")
+        .keys(["shop"])
+        .family_of::<FloatCounter, Vec<String>>()
+        .unwrap();
     let mut exact = StatsdEncoder::new();
     let mut whole_counters = StatsdEncoder::new().whole_counters();
     let mut add = |shop: &str, value: f64| {

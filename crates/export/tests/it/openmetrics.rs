@@ -176,7 +176,7 @@ fn registry_with_every_type() -> Registry {
         gauge.set([f64::NAN, f64::NEG_INFINITY, 1e300][value as usize - 1]);
         let histogram = registry.metric("wait_seconds", "Waited.").unit(Unit::Nanoseconds);
         let histogram = histogram.label("odd", label).histogram().unwrap();
-        for at in 1..value * 20 {
+        for at in 1_u64..value * 20 {
             let trace = u128::from(at) << 64 | 7;
             histogram.record_with_exemplar(1 << at, trace.to_be_bytes(), at.to_be_bytes());
         }

@@ -5,8 +5,8 @@ use opentelemetry_proto::tonic::collector::metrics::v1::ExportMetricsServiceRequ
 use opentelemetry_proto::tonic::metrics::v1::{metric::Data, number_data_point::Value as Number};
 use std::time::Duration;
 use tachometer::{
-    Counter, Encoder, Engine, Error, Family, Gauge, Histogram, ManualClock, OtlpEncoder, Precision,
-    Registry, Sink, Snapshot, Temporality, Unit, UpDownCounter, limits,
+    Counter, Encoder, Engine, Error, FamilyOf, Gauge, Histogram, ManualClock, OtlpEncoder,
+    Precision, Registry, Sink, Snapshot, Temporality, Unit, UpDownCounter, limits,
 };
 use test_support::manual_engine_with_clock;
 use test_support::otlp::oracle::{Receiver, decode};
@@ -43,7 +43,7 @@ struct AllKinds {
     up_downs: Vec<UpDownCounter>,
     gauges: Vec<Gauge>,
     histograms: Vec<Histogram>,
-    family: Family<Counter, 2>,
+    family: FamilyOf<Counter, [String; 2]>,
 }
 
 const UNITS: [(Unit, &str); 5] = [
@@ -78,7 +78,11 @@ impl AllKinds {
                         .map(|(n, u)| metric(n, u).precision(*precision).histogram().unwrap())
                 })
                 .collect(),
-            family: registry.metric("by_peer_total", "").family(["peer", "empty"]).unwrap(),
+            family: registry
+                .metric("by_peer_total", "")
+                .keys(["peer", "empty"])
+                .family_of()
+                .unwrap(),
         }
     }
 
@@ -121,7 +125,7 @@ impl AllKinds {
 fn a_counter_in_billionths_is_exported_in_its_own_unit() {
     let registry = Registry::new();
     let cost = registry.metric("cost_total", "Cost.").unit(Unit::Billionths).counter().unwrap();
-    cost.add(3_500_000_000);
+    cost.add(3_500_000_000_u64);
     let engine = Engine::builder().registry(&registry).own_metrics(false).start().unwrap();
     for mut encoder in encoders() {
         let request = request(&mut encoder, &engine.refresh());
@@ -136,7 +140,7 @@ fn an_up_down_counter_in_billionths_is_exported_in_its_own_unit() {
     let registry = Registry::new();
     let metric = registry.metric("balance", "Balance.").unit(Unit::Billionths);
     let balance = metric.up_down_counter().unwrap();
-    balance.add(-3_500_000_000);
+    balance.add(-3_500_000_000_i64);
     let engine = Engine::builder().registry(&registry).own_metrics(false).start().unwrap();
     for mut encoder in encoders() {
         let request = request(&mut encoder, &engine.refresh());
@@ -201,7 +205,7 @@ fn values_are_integers_where_that_is_exact() {
     exact.add(i64::MAX as u64);
     registry.counter("large_total", "").unwrap().add(i64::MAX as u64 + 1);
     let time = registry.metric("time_seconds_total", "").unit(Unit::Nanoseconds);
-    time.counter().unwrap().add(2_000_000_000);
+    time.counter().unwrap().add(2_000_000_000_u64);
     registry.up_down_counter("balance", "").unwrap().add(i64::MIN);
     registry.gauge("level", "").unwrap().set(3.0);
     let snapshot = manual_engine_with_clock(&registry, &clock).refresh();
@@ -250,9 +254,9 @@ fn non_finite_values_are_strings_in_json() {
 fn large_engine(series: usize) -> (Engine, usize) {
     let (registry, clock) = (Registry::new(), ManualClock::at(START));
     let metric = registry.metric("wide_total", "Many series.").limit(series);
-    let family: Family<Counter, 1> = metric.family(["key"]).unwrap();
+    let family: FamilyOf<Counter, [String; 1]> = metric.keys(["key"]).family_of().unwrap();
     let spread = registry.metric("spread", "Many histograms.").limit(series / 100);
-    let spread: Family<Histogram, 1> = spread.family(["key"]).unwrap();
+    let spread: FamilyOf<Histogram, [String; 1]> = spread.keys(["key"]).family_of().unwrap();
     for at in 0..series {
         family.at([&format!("{at:0>200}")]).add(at as u64);
     }

@@ -2,8 +2,8 @@
 //! temporality. A cumulative one does not make snapshots merge buckets that it does not export.
 
 use tachometer::{
-    Counter, Encoder, Family, Histogram, JsonEncoder, OtlpEncoder, Precision, Registry,
-    Temporality, Unit,
+    Buckets, Counter, Encoder, FamilyOf, FloatHistogram, Histogram, JsonEncoder, OtlpEncoder,
+    Precision, Registry, Temporality, Unit,
 };
 use test_support::counting::allocations;
 use test_support::manual_engine;
@@ -13,7 +13,7 @@ fn encoding_does_not_allocate_after_the_first_requests() {
     assert_eq!(allocations(|| drop(std::hint::black_box(Box::new(1)))), 1, "the allocator counts");
     let registry = Registry::new();
     let peers = registry.metric("peers_total", "By peer.").limit(1_000);
-    let peers: Family<Counter, 1> = peers.family(["peer"]).unwrap();
+    let peers: FamilyOf<Counter, [String; 1]> = peers.keys(["peer"]).family_of().unwrap();
     let level = registry.gauge("level", "Set.").unwrap();
     let precisions = [Precision::One, Precision::Two, Precision::Three];
     let histograms: [Histogram; 3] = precisions.map(|precision| {
@@ -66,7 +66,11 @@ fn float_histograms_are_merged_only_for_the_encoders_that_read_their_hdr_buckets
     fn least_allocations(mut encoder: impl Encoder) -> [usize; 2] {
         let registry = Registry::new();
         let sizes = registry.metric("size", "Sizes.").limit(SERIES);
-        let sizes = sizes.float_histogram_family(&["key"], &[1.0, 10.0]).unwrap();
+        let sizes = sizes
+            .buckets(Buckets::computed(&[1.0, 10.0]))
+            .keys(["key"])
+            .family_of::<FloatHistogram, Vec<String>>()
+            .unwrap();
         let engine = manual_engine(&registry);
         let (mut body, mut least) = (Vec::with_capacity(1 << 20), [usize::MAX; 2]);
         for round in 0..8 {

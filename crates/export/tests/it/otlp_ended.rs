@@ -5,7 +5,7 @@ use opentelemetry_proto::tonic::collector::metrics::v1::ExportMetricsServiceRequ
 use opentelemetry_proto::tonic::metrics::v1::{metric::Data, number_data_point::Value as Number};
 use std::time::Duration;
 use tachometer::{
-    Counter, Encoder, Engine, Family, Gauge, Histogram, ManualClock, OtlpEncoder, Registry, Sink,
+    Counter, Encoder, Engine, FamilyOf, Gauge, Histogram, ManualClock, OtlpEncoder, Registry, Sink,
     Snapshot, Temporality, UpDownCounter, limits,
 };
 use test_support::manual_engine_with_clock;
@@ -42,10 +42,10 @@ fn send(encoder: &mut OtlpEncoder, receiver: &mut Receiver, snapshot: &Snapshot)
 
 /// Families of each kind.
 struct Families {
-    counters: Family<Counter, 1>,
-    up_downs: Family<UpDownCounter, 1>,
-    gauges: Family<Gauge, 1>,
-    histograms: Family<Histogram, 1>,
+    counters: FamilyOf<Counter, [String; 1]>,
+    up_downs: FamilyOf<UpDownCounter, [String; 1]>,
+    gauges: FamilyOf<Gauge, [String; 1]>,
+    histograms: FamilyOf<Histogram, [String; 1]>,
 }
 
 impl Families {
@@ -53,10 +53,10 @@ impl Families {
         let metric =
             |name: &str| registry.metric(name, "By key.").limit(5_000).expire_after(IDLE_TIMEOUT);
         Families {
-            counters: metric("count_total").family(["key"]).unwrap(),
-            up_downs: metric("balance").family(["key"]).unwrap(),
-            gauges: metric("level").family(["key"]).unwrap(),
-            histograms: metric("sizes").family(["key"]).unwrap(),
+            counters: metric("count_total").keys(["key"]).family_of().unwrap(),
+            up_downs: metric("balance").keys(["key"]).family_of().unwrap(),
+            gauges: metric("level").keys(["key"]).family_of().unwrap(),
+            histograms: metric("sizes").keys(["key"]).family_of().unwrap(),
         }
     }
 
@@ -227,9 +227,9 @@ fn a_change_of_kind_ends_the_old_series() {
 fn a_restarted_series_counts_from_zero() {
     let (registry, clock) = (Registry::new(), ManualClock::at(START));
     let metric = registry.metric("count_total", "By key.").limit(10).expire_after(IDLE_TIMEOUT);
-    let family: Family<Counter, 1> = metric.family(["key"]).unwrap();
+    let family: FamilyOf<Counter, [String; 1]> = metric.keys(["key"]).family_of().unwrap();
     let metric = registry.metric("sizes", "By key.").limit(10).expire_after(IDLE_TIMEOUT);
-    let sizes: Family<Histogram, 1> = metric.family(["key"]).unwrap();
+    let sizes: FamilyOf<Histogram, [String; 1]> = metric.keys(["key"]).family_of().unwrap();
     let engine = manual_engine_with_clock(&registry, &clock);
     let mut encoder = OtlpEncoder::protobuf().temporality(Temporality::Delta);
     let snapshot_after = |elapsed: Duration| {

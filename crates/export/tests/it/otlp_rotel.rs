@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer::{
-    Encoder, Engine, Family, Histogram, HistogramSnapshot, Kind, ManualClock, OtlpEncoder,
+    Encoder, Engine, FamilyOf, Histogram, HistogramSnapshot, Kind, ManualClock, OtlpEncoder,
     Registry, SeriesView, Sink, Snapshot, Temporality, Unit, Value,
 };
 use test_support::otlp::rotel::Rotel;
@@ -40,7 +40,8 @@ impl Node {
     fn new(with_histogram: bool) -> Node {
         let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1 << 30)));
         let peers = registry.metric("peers_total", "By peer.").limit(700);
-        let peers: Family<tachometer::Counter, 1> = peers.family(["peer"]).unwrap();
+        let peers: FamilyOf<tachometer::Counter, [String; 1]> =
+            peers.keys(["peer"]).family_of().unwrap();
         for peer in 0..700 {
             peers.at([&format!("{SPECIAL_CHARS} {peer:0>50}")]).add(peer);
         }

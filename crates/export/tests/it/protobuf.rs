@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer::{
-    Buckets, Encoder as _, Engine, Family as MetricFamily, Histogram, HistogramSnapshot,
-    ManualClock, Precision, ProtobufEncoder, Registry, Snapshot, Unit, Value,
+    Buckets, Encoder as _, Engine, FamilyOf, Histogram, HistogramSnapshot, ManualClock, Precision,
+    ProtobufEncoder, Registry, Snapshot, Unit, Value,
 };
 use test_support::prometheus::scrape_target::ScrapeTarget;
 use test_support::prometheus::server::Prometheus;
@@ -236,8 +236,8 @@ fn a_series_added_later_is_encoded_with_its_own_start_time() {
 #[test]
 fn a_single_value_lands_in_the_right_bucket_at_any_magnitude() {
     let registry = Registry::new();
-    let by_value: MetricFamily<Histogram, 1> =
-        registry.metric("lone", "Alone.").family(["value"]).unwrap();
+    let by_value: FamilyOf<Histogram, [String; 1]> =
+        registry.metric("lone", "Alone.").keys(["value"]).family_of().unwrap();
     for bit in [0, 6, 20, 61, 63] {
         for part in 0..70u64 {
             let value = (1u64 << bit) + ((1u128 << bit) * u128::from(part) / 70) as u64;

@@ -5,8 +5,8 @@ mod receivers;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tachometer::{
-    Buckets, Engine, Family, Histogram, ManualClock, ProtobufEncoder, Registry, RemoteWriteAnswer,
-    RemoteWriteEncoder, RemoteWriteVersion, Snapshot, Unit,
+    Buckets, Engine, FamilyOf, Histogram, ManualClock, ProtobufEncoder, Registry,
+    RemoteWriteAnswer, RemoteWriteEncoder, RemoteWriteVersion, Snapshot, Unit,
 };
 use test_support::protobuf;
 use test_support::protobuf::{Request, Series};
@@ -24,7 +24,7 @@ fn registry() -> Registry {
     let registry = Registry::new();
     for kind in ["a", SPECIAL_CHARS] {
         let metric = registry.metric("odd_total", "Odd.").label("kind", kind).label("A", "b");
-        metric.counter().unwrap().add(1 << 40);
+        metric.counter().unwrap().add(1_u64 << 40);
     }
     registry.up_down_counter("lag_entries", "").unwrap().add(-17);
     registry.metric("load_ratio", "Load.").unit(Unit::Ratio).gauge().unwrap().set(0.625);
@@ -246,8 +246,8 @@ fn a_removed_series_gets_one_staleness_marker() {
         for classic in [false, true] {
             let (registry, clock) = (registry(), ManualClock::at(1_700_000_000 * SECOND));
             let family = registry.metric("idle", "Idle.").expire_after(10 * SECOND);
-            let family: Family<Histogram, 1> =
-                family.buckets(Buckets::Fixed(&[5.0])).family(["key"]).unwrap();
+            let family: FamilyOf<Histogram, [String; 1]> =
+                family.buckets(Buckets::Fixed(&[5.0])).keys(["key"]).family_of().unwrap();
             let engine = manual_engine_with_clock(&registry, &clock);
             let snapshot_after = |time: Duration| {
                 clock.advance(time);

@@ -9,7 +9,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tachometer::{
-    Encoder, Engine, Family, ManualClock, Registry, Snapshot, StatsdEncoder, Unit, Value, limits,
+    Encoder, Engine, FamilyOf, ManualClock, Registry, Snapshot, StatsdEncoder, Unit, Value, limits,
 };
 use test_support::servers::{EDGE_CASE_LABEL_VALUES, edge_case_registry};
 use test_support::{manual_engine, manual_engine_with_clock};
@@ -268,7 +268,8 @@ fn totals_are_correct_when_series_expire_and_restart() {
     let registry = Registry::new();
     let metric = registry.metric("requests_total", "Requests.");
     let metric = metric.expire_after(Duration::from_secs(10));
-    let family: Family<tachometer::Counter, 1> = metric.family(["path"]).unwrap();
+    let family: FamilyOf<tachometer::Counter, [String; 1]> =
+        metric.keys(["path"]).family_of().unwrap();
     let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
     let engine = manual_engine_with_clock(&registry, &clock);
     let (mut encoder, mut receiver) = (StatsdEncoder::new(), Receiver::default());

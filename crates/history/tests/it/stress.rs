@@ -23,7 +23,7 @@ fn windows_contain_whole_groups_and_lose_no_updates_while_threads_record() {
     let sizes = registry.histogram("size", "Size.").unwrap();
     let metric =
         registry.metric("coming_total", "Come and go.").expire_after(Duration::from_millis(5));
-    let expiring = metric.family::<Counter, 1>(["key"]).unwrap();
+    let expiring = metric.keys(["key"]).family_of::<Counter, [String; 1]>().unwrap();
     let levels: Vec<Gauge> = (0..50)
         .map(|at| registry.metric("level", "Level.").label("at", at.to_string()).gauge().unwrap())
         .collect();

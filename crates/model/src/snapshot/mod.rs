@@ -89,7 +89,7 @@ pub const REJECTED_RECORDS: &str = "tachometer_rejected_records_total";
 ///   includes the gauges of `Operations`.
 /// - A series of a `prometheus` package that was created when the process was short of slots can
 ///   disagree with the other series.
-/// - If a `Family` of up-down counters is full, an increment and its decrement can be in different
+/// - If a family of up-down counters is full, an increment and its decrement can be in different
 ///   series.
 /// - If the system has no memory for a histogram's buckets, the observation is lost and counted in
 ///   `tachometer_lost_records_total`.

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 use tachometer::limits;
-use tachometer::{Counter, Family, Pusher, Target, Unit};
+use tachometer::{Counter, FamilyOf, Pusher, Target, Unit};
 use test_support::loopback::uninterrupted;
 use test_support::push::fake;
 use test_support::push::fake::{FakeServer, free_address, send_text, wait_until};
@@ -117,7 +117,7 @@ fn unsent_statsd_data_is_included_in_later_datagrams() {
     for plain in [false, true] {
         let fixture = PushFixture::new();
         let requests = fixture.registry.metric("requests_total", "Requests.").limit(500);
-        let requests: Family<Counter, 1> = requests.family(["path"]).unwrap();
+        let requests: FamilyOf<Counter, [String; 1]> = requests.keys(["path"]).family_of().unwrap();
         let increment_all = || {
             for path in 0..200 {
                 requests.at([&path.to_string()]).inc();
@@ -189,7 +189,7 @@ fn unsent_statsd_data_is_included_in_later_datagrams() {
 fn accepted_datagrams_are_not_sent_again() {
     let fixture = PushFixture::new();
     let requests = fixture.registry.metric("requests_total", "Requests.").limit(500);
-    let requests: Family<Counter, 1> = requests.family(["path"]).unwrap();
+    let requests: FamilyOf<Counter, [String; 1]> = requests.keys(["path"]).family_of().unwrap();
     let increment_all = || {
         for path in 0..400 {
             requests.at([&path.to_string()]).inc();
@@ -228,7 +228,7 @@ fn accepted_datagrams_are_not_sent_again() {
 fn telegraf_gets_time_counters_in_whole_seconds() {
     let fixture = PushFixture::new();
     let busy = fixture.registry.metric("busy_seconds_total", "Busy.").unit(Unit::Nanoseconds);
-    busy.counter().unwrap().add(2_600_000_000);
+    busy.counter().unwrap().add(2_600_000_000_u64);
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
     let pusher = fixture.start_pusher(Target::telegraf(socket.local_addr().unwrap().to_string()));
     fixture.record_and_advance();
@@ -244,7 +244,7 @@ fn many_datagrams_are_sent_in_bursts_with_pauses() {
     const LINES: usize = 3_000;
     let fixture = PushFixture::new();
     let many = fixture.registry.metric("many_total", "Many.").limit(LINES);
-    let many: Family<Counter, 1> = many.family(["key"]).unwrap();
+    let many: FamilyOf<Counter, [String; 1]> = many.keys(["key"]).family_of().unwrap();
     for key in 0..LINES {
         many.at([&key.to_string()]).inc();
     }

@@ -13,7 +13,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use tachometer::{Counter, Family, Pusher, Target, Temporality};
+use tachometer::{Counter, FamilyOf, Pusher, Target, Temporality};
 use test_support::push::fake;
 use test_support::push::fake::{FakeServer, Request, send_text, wait_until};
 use test_support::push::fixture::{PushFixture, wait_until_delivered, with_short_intervals};
@@ -201,7 +201,7 @@ fn large_snapshot_is_split_and_a_rejected_part_loses_no_delta() {
     for json in [false, true] {
         let fixture = PushFixture::new();
         let many = fixture.registry.metric("many_total", "Many.").limit(40_000);
-        let many: Family<Counter, 1> = many.family(["key"]).unwrap();
+        let many: FamilyOf<Counter, [String; 1]> = many.keys(["key"]).family_of().unwrap();
         let long = "x".repeat(100);
         let increment_all = || {
             for key in 0..30_000 {
@@ -236,7 +236,7 @@ fn final_values_of_expired_series_arrive_once() {
         let fixture = PushFixture::new();
         let peers =
             fixture.registry.metric("peers_total", "P.").expire_after(Duration::from_secs(10));
-        let peers: Family<Counter, 1> = peers.family(["peer"]).unwrap();
+        let peers: FamilyOf<Counter, [String; 1]> = peers.keys(["peer"]).family_of().unwrap();
         let released = Arc::new(AtomicBool::new(false));
         let is_released = released.clone();
         // The first response is delayed while series are created and expire ten times.

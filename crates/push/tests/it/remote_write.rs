@@ -8,7 +8,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
-use tachometer::{Counter, Family, Pusher, RemoteWriteVersion, Target};
+use tachometer::{Counter, FamilyOf, Pusher, RemoteWriteVersion, Target};
 use test_support::protobuf;
 use test_support::push::fake::{FakeServer, Request, free_address, send_text};
 use test_support::push::fixture::{PushFixture, wait_until_delivered, with_short_intervals};
@@ -237,7 +237,7 @@ fn markers_and_metadata_of_dropped_requests_are_resent() {
     let fixture = PushFixture::new();
     let idle = fixture.registry.metric("idle_total", "Idle.");
     let idle = idle.expire_after(Duration::from_secs(10));
-    let idle: Family<Counter, 1> = idle.family(["key"]).unwrap();
+    let idle: FamilyOf<Counter, [String; 1]> = idle.keys(["key"]).family_of().unwrap();
     for key in ["gone", "back", "stays"] {
         idle.at([key]).inc();
     }
@@ -308,8 +308,13 @@ fn markers_and_metadata_of_dropped_requests_are_resent() {
 #[test]
 fn requests_of_one_snapshot_come_in_order_and_each_once() {
     let fixture = PushFixture::new();
-    let many: Family<Counter, 1> =
-        fixture.registry.metric("many_total", "Many.").limit(5_000).family(["key"]).unwrap();
+    let many: FamilyOf<Counter, [String; 1]> = fixture
+        .registry
+        .metric("many_total", "Many.")
+        .limit(5_000)
+        .keys(["key"])
+        .family_of()
+        .unwrap();
     for key in 0..4_500 {
         many.at([&key.to_string()]).add(key);
     }

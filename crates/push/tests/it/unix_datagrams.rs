@@ -3,7 +3,7 @@
 use crate::lines::StatsdTotals;
 use std::os::unix::net::UnixDatagram;
 use std::path::PathBuf;
-use tachometer::{Counter, Family, Pusher, Target};
+use tachometer::{Counter, FamilyOf, Pusher, Target};
 use test_support::loopback::{NEVER, WAIT_TIMEOUT, uninterrupted, wait_until};
 use test_support::push::fixture::{PushFixture, wait_until_delivered, with_short_intervals};
 
@@ -95,7 +95,7 @@ fn an_interval_far_larger_than_the_queue_arrives_whole_after_a_stall() {
     const LINES: usize = 10_000;
     let (fixture, path) = (PushFixture::new(), SocketPath::new("stall"));
     let many = fixture.registry.metric("many_total", "Many.").limit(LINES);
-    let many: Family<Counter, 1> = many.family(["key"]).unwrap();
+    let many: FamilyOf<Counter, [String; 1]> = many.keys(["key"]).family_of().unwrap();
     for key in 0..LINES {
         many.at([&format!("{key:0100}")]).inc();
     }

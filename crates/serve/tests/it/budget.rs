@@ -9,7 +9,7 @@ use std::time::Duration;
 use tachometer::limits::MIN_BUDGET_PROCESSOR;
 use tachometer::query::Settings;
 use tachometer::rules::{RuleFile, RuleManager};
-use tachometer::{Budget, Counter, Engine, Family, Histogram, History, Listener, Registry};
+use tachometer::{Budget, Counter, Engine, FamilyOf, Histogram, History, Listener, Registry};
 use test_support::http::client::get;
 use test_support::loopback::wait_for;
 use test_support::run_isolated;
@@ -54,10 +54,10 @@ fn engine_stays_within_its_budgets_and_recovers() {
         let engine = Engine::builder().registry(&registry).interval(Duration::from_millis(50));
         let engine = engine.start().unwrap();
         let history = History::builder().start(&engine).unwrap();
-        let events: Family<Counter, 1> =
-            registry.metric("events_total", "Events.").family(["key"]).unwrap();
-        let sizes: Family<Histogram, 1> =
-            registry.metric("sizes", "Sizes.").family(["key"]).unwrap();
+        let events: FamilyOf<Counter, [String; 1]> =
+            registry.metric("events_total", "Events.").keys(["key"]).family_of().unwrap();
+        let sizes: FamilyOf<Histogram, [String; 1]> =
+            registry.metric("sizes", "Sizes.").keys(["key"]).family_of().unwrap();
         let rules =
             (0..40).map(|n| format!("{{record: r{n}, expr: 'sum(rate(sizes[5s])) + {n}'}}"));
         let rules = rules.collect::<Vec<_>>().join(", ");

@@ -61,8 +61,16 @@ fn no_timeout() -> Settings {
 /// Returns a history with ten minutes of 900 counters and ten histograms, and its engine.
 fn history() -> (Engine, History) {
     let registry = Registry::new();
-    let work = registry.metric("work_total", "Work.").family::<Counter, 1>(["key"]).unwrap();
-    let wait = registry.metric("wait", "Waits.").family::<Histogram, 1>(["key"]).unwrap();
+    let work = registry
+        .metric("work_total", "Work.")
+        .keys(["key"])
+        .family_of::<Counter, [String; 1]>()
+        .unwrap();
+    let wait = registry
+        .metric("wait", "Waits.")
+        .keys(["key"])
+        .family_of::<Histogram, [String; 1]>()
+        .unwrap();
     let clock = ManualClock::at(Duration::from_secs(START));
     let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
     let history = History::builder().start(&engine).unwrap();

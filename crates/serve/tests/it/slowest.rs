@@ -26,12 +26,12 @@ fn operations_are_selected_by_time_metric_and_labels() {
             let metric = |name: &str| scope.metric(name, "Timed.").unit(Unit::Nanoseconds);
             let stages = metric(&format!("{name}_stage_seconds_total")).enum_family();
             let stages: EnumFamily<Counter, Stage> = stages.unwrap();
-            let total = metric(&format!("{name}_seconds")).histogram().unwrap();
+            let total = metric(&format!("{name}_seconds")).timing().unwrap();
             clock.drive_timers(|| {
                 let mut timer = StageTimer::start();
                 clock.advance(Duration::from_millis(millis));
                 timer.end_stage(Stage::Disk);
-                let elapsed = Stages::new(&total, &stages).unwrap().finish(timer, id);
+                let elapsed = Stages::with_timing(&total, &stages).unwrap().finish(timer, id);
                 clock.advance(Duration::from_secs(10) - elapsed);
                 engine.refresh();
             });
@@ -114,12 +114,12 @@ fn notes_with(place: &str, followers: Followers) -> [Value; 2] {
     let metric = |name: &str| leader.metric(name, "Timed.").unit(Unit::Nanoseconds);
     let stages: EnumFamily<Counter, WriteStage> =
         metric("raft_write_stage_seconds_total").enum_family().unwrap();
-    let total = metric("raft_write_duration_seconds").histogram().unwrap();
+    let total = metric("raft_write_duration_seconds").timing().unwrap();
     let write = |stage: WriteStage, millis: u64| {
         let mut timer = StageTimer::start();
         clock.advance(Duration::from_millis(millis));
         timer.end_stage(stage);
-        Stages::new(&total, &stages).unwrap().finish(timer, 1);
+        Stages::with_timing(&total, &stages).unwrap().finish(timer, 1);
     };
     clock.drive_timers(|| {
         for second in 0..10 {

@@ -4,7 +4,7 @@ use std::time::Duration;
 use tachometer::catalogue::raft::RaftMetrics;
 use tachometer::limits::MAX_ENDED_SUMS;
 use tachometer::serve::Responder;
-use tachometer::{Counter, Engine, Family, Histogram, Listener, ManualClock, Registry, Unit};
+use tachometer::{Counter, Engine, FamilyOf, Histogram, Listener, ManualClock, Registry, Unit};
 use tachometer_engine::runtime::EngineExt as _;
 use test_support::http::client::get;
 use test_support::{manual_engine, manual_engine_with_clock};
@@ -61,12 +61,13 @@ fn a_sum_keeps_the_final_values_of_series_that_end_between_scrapes() {
     let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
     let idle = Duration::from_secs(10);
     let metric = |name| registry.metric(name, "Help.").expire_after(idle);
-    let commits: Family<Counter, 1> = metric("raft_commits_total").family(["group"]).unwrap();
-    let waits: Family<Histogram, 1> =
-        metric("raft_wait_seconds").unit(Unit::Nanoseconds).family(["group"]).unwrap();
+    let commits: FamilyOf<Counter, [String; 1]> =
+        metric("raft_commits_total").keys(["group"]).family_of().unwrap();
+    let waits: FamilyOf<Histogram, [String; 1]> =
+        metric("raft_wait_seconds").unit(Unit::Nanoseconds).keys(["group"]).family_of().unwrap();
     let engine = manual_engine_with_clock(&registry, &clock);
     let responder = summing_responder(&engine);
-    let record = |group: &str, value| {
+    let record = |group: &str, value: u64| {
         commits.at([group]).add(value);
         waits.at([group]).record(value * 1_000_000_000);
     };
@@ -140,8 +141,8 @@ fn a_sum_is_exact_while_groups_are_unregistered_and_registered_again() {
 fn sums_without_a_live_series_are_forgotten_at_the_limit() {
     let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
     let metric = registry.metric("raft_calls_total", "Calls.").limit(2 * MAX_ENDED_SUMS);
-    let calls: Family<Counter, 2> =
-        metric.expire_after(Duration::from_secs(1)).family(["group", "peer"]).unwrap();
+    let calls: FamilyOf<Counter, [String; 2]> =
+        metric.expire_after(Duration::from_secs(1)).keys(["group", "peer"]).family_of().unwrap();
     let engine = manual_engine_with_clock(&registry, &clock);
     let responder = summing_responder(&engine);
     let live = calls.handle(["b", "0"]);

@@ -4,7 +4,7 @@ use crate::{TempDir, panic_message};
 use std::time::Duration;
 use tachometer::testing::artifact::{Artifact, Fact, Run};
 use tachometer::testing::{Collector, Soak, SoakBuilder, SoakReport, SoakWindow};
-use tachometer::{Counter, Family, Histogram, Precision, Registry, Unit};
+use tachometer::{Counter, FamilyOf, Histogram, Precision, Registry, Unit};
 use tachometer_engine::external::{CollectedFamily, CollectedValue, Publisher};
 use test_support::process::isolated_stderr;
 
@@ -389,7 +389,7 @@ fn errors_that_expire_or_are_reset_are_counted() {
     let test = Collector::new();
     let latency = test.registry().histogram(LATENCY, "Latency.").unwrap();
     let metric = test.registry().metric(ERRORS, "Errors.").expire_after(2_000 * MS);
-    let errors: Family<Counter, 1> = metric.family(["kind"]).unwrap();
+    let errors: FamilyOf<Counter, [String; 1]> = metric.keys(["kind"]).family_of().unwrap();
     let report = observe(&test, start(&test, limits()), |second| {
         latency.record_duration(MS);
         if second == 11 {
@@ -436,7 +436,7 @@ fn a_missing_series_means_no_errors_only_if_the_counter_has_its_labels() {
         let test = Collector::new();
         let latency = test.registry().histogram(LATENCY, "Latency.").unwrap();
         let metric = test.registry().metric("requests_total", "Requests.").limit(limit);
-        let requests: Family<Counter, 1> = metric.family(["result"]).unwrap();
+        let requests: FamilyOf<Counter, [String; 1]> = metric.keys(["result"]).family_of().unwrap();
         let soak = start(&test, limits().errors("requests_total", &[(label, "failed")]));
         observe(&test, soak, |_| {
             latency.record_duration(MS);
@@ -457,7 +457,8 @@ fn a_label_value_that_selects_no_errors_is_logged_once() {
         for value in ["failed", "faild"] {
             let test = Collector::new();
             let metric = test.registry().metric("requests_total", "Requests.");
-            let requests: Family<Counter, 1> = metric.family(["result"]).unwrap();
+            let requests: FamilyOf<Counter, [String; 1]> =
+                metric.keys(["result"]).family_of().unwrap();
             requests.at(["failed"]).add(0);
             let mut soak = start(&test, limits().errors("requests_total", &[("result", value)]));
             for _ in 0..2 {

@@ -54,7 +54,8 @@ impl Handles {
         let by_stage = registry.metric("hotstuff_block_stage_seconds_total", help);
         let by_stage: EnumFamily<Counter, BlockStage> =
             by_stage.unit(Unit::Nanoseconds).enum_family()?;
-        let block_stages = Stages::new(&metrics.consensus.block_commit_duration, &by_stage)?;
+        let block_stages =
+            Stages::with_timing(&metrics.consensus.block_commit_duration, &by_stage)?;
         let peers = array::from_fn(|position| {
             let id = position as ReplicaId + 1;
             (id != replica).then(|| metrics.peer(&id.to_string()))

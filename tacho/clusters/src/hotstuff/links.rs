@@ -56,7 +56,7 @@ impl Links {
         let connected = self.0.iter().filter(|link| link.is_open && !link.is_cut_off()).count();
         let partitioned = self.0.iter().filter(|link| link.is_cut_off()).count();
         probe.record(|it| {
-            it.network.network_partitions.add((partitioned > 0 && !was_partitioned).into());
+            it.network.network_partitions.add(u8::from(partitioned > 0 && !was_partitioned));
             it.network.active_peers.set(connected as f64);
             it.network.partition_affected_peers.set(partitioned as f64);
         });

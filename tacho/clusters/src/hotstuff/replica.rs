@@ -152,8 +152,8 @@ impl ReplicaState {
             let is_full = self.is_storage_full.load(Ordering::Relaxed);
             let capacity = if is_full { size.bytes + size.bytes / 20 } else { STORAGE_BYTES };
             let group = tachometer::group();
-            group.set(&it.storage.storage_capacity, capacity as f64);
-            group.set(&it.storage.storage_size, size.bytes as f64);
+            it.storage.storage_capacity.set(capacity as f64);
+            it.storage.storage_size.set(size.bytes as f64);
             drop(group);
             it.storage.cache_size.set(self.ledger.cache_bytes() as f64);
             it.state.state_size.set(size.state_bytes as f64);

@@ -4,7 +4,7 @@
 use serde_json::json;
 use tachometer::catalogue::raft::{NodeState, Outcome, PeerMetrics, RaftMetrics};
 use tachometer::rules::RuleFile;
-use tachometer::{Family, Gauge, Registry, Unregister as _};
+use tachometer::{FamilyOf, Gauge, Registry, Unregister as _};
 
 use crate::browser::driver::{Browser, LEFT, TIMEOUT};
 use crate::browser::history::StoreMetrics;
@@ -15,8 +15,12 @@ use crate::common::broker::Process;
 
 const THROUGHPUT: &str = "[data-metric=throughput]";
 
-fn gauges<const N: usize>(registry: &Registry, name: &str, keys: [&str; N]) -> Family<Gauge, N> {
-    registry.metric(name.to_owned(), "Identifies a node.").family(keys).expect("a family")
+fn gauges<const N: usize>(
+    registry: &Registry,
+    name: &str,
+    keys: [&str; N],
+) -> FamilyOf<Gauge, [String; N]> {
+    registry.metric(name.to_owned(), "Identifies a node.").keys(keys).family_of().expect("a family")
 }
 
 /// One of three nodes, of which node 1 leads. Node N takes N ms to append, and lags by N seconds.
@@ -72,7 +76,7 @@ fn wait_for_text(browser: &Browser, selector: &str, text: &str) {
 }
 
 /// Starts three nodes as the targets `n1` to `n3` of a fleet, and returns them with `fleet_target_up`.
-fn fleet(registry: &Registry) -> (Vec<Node>, Family<Gauge, 1>) {
+fn fleet(registry: &Registry) -> (Vec<Node>, FamilyOf<Gauge, [String; 1]>) {
     let up = gauges(registry, "fleet_target_up", ["instance"]);
     let node = |id: u32| {
         let instance = format!("n{id}");
@@ -82,7 +86,7 @@ fn fleet(registry: &Registry) -> (Vec<Node>, Family<Gauge, 1>) {
     ((1..=3).map(node).collect(), up)
 }
 
-fn kill_node_3(nodes: &mut Vec<Node>, up: &Family<Gauge, 1>) {
+fn kill_node_3(nodes: &mut Vec<Node>, up: &FamilyOf<Gauge, [String; 1]>) {
     nodes.pop().expect("node 3").raft.unregister();
     up.at(["n3"]).set(0.0);
     nodes[0].roles[2].set(NodeState::None.value());

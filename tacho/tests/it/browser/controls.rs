@@ -4,7 +4,7 @@
 use serde_json::json;
 use tachometer::catalogue::raft::RaftMetrics;
 use tachometer::rules::RuleFile;
-use tachometer::{Counter, Family, Histogram, Registry, Unit};
+use tachometer::{Counter, FamilyOf, Histogram, Registry, Unit};
 
 use crate::browser::check_phone_layout;
 use crate::browser::driver::{Browser, ENTER};
@@ -32,10 +32,13 @@ fn shop() -> Process {
         }
     }
     let durations = registry.metric("shop_request_duration_seconds", "Request duration.");
-    let durations: Family<Histogram, 1> =
-        durations.unit(Unit::Nanoseconds).family(["route"]).expect("a family");
-    let requests: Family<Counter, 1> =
-        registry.metric("shop_requests_total", "Requests.").family(["route"]).expect("a family");
+    let durations: FamilyOf<Histogram, [String; 1]> =
+        durations.unit(Unit::Nanoseconds).keys(["route"]).family_of().expect("a family");
+    let requests: FamilyOf<Counter, [String; 1]> = registry
+        .metric("shop_requests_total", "Requests.")
+        .keys(["route"])
+        .family_of()
+        .expect("a family");
     let stock = registry.gauge("shop_stock", "Items in stock.").expect("a gauge");
     let orders = registry.gauge("shop_orders", "Open orders.").expect("a gauge");
     let rule = "{alert: Busy, expr: 'shop_requests_total > 0', labels: {severity: critical}, \

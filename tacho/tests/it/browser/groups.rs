@@ -160,7 +160,7 @@ fn charts_that_add_up_many_groups_read_only_what_is_new_and_keep_the_rest() {
             for (raft, operations) in &groups {
                 raft.entries_committed.add(3 * writes);
                 raft.proposals.at(Outcome::Ok).add(3 * writes);
-                operations.write_duration.record(1_000_000 * writes);
+                operations.write_duration.record(Duration::from_millis(writes));
             }
             process.advance(3);
         }

@@ -1,6 +1,7 @@
 //! What the dashboard shows before the first click, and in which order.
 
 use serde_json::{Value, json};
+use std::time::Duration;
 use tachometer::catalogue::raft::{RaftMetrics, RaftOperationMetrics, WriteStage};
 use tachometer::rules::RuleFile;
 use tachometer::{Registry, Unit};
@@ -72,7 +73,7 @@ fn a_heat_map_of_recurring_stalls_is_wide_uncovered_and_has_their_p99() {
         for second in 0..seconds {
             for write in 0..20 {
                 let milliseconds = if second % 5 == 0 && write < 10 { stall_ms } else { 1 };
-                operations.write_duration.record(milliseconds * 1_000_000);
+                operations.write_duration.record(Duration::from_millis(milliseconds));
             }
             process.advance(1);
         }

@@ -2,6 +2,7 @@
 //! dashboard says where it has nothing to show.
 
 use serde_json::json;
+use std::time::Duration;
 use tachometer::Registry;
 use tachometer::catalogue::hotstuff2::HotStuffMetrics;
 use tachometer::catalogue::raft::RaftMetrics;
@@ -150,7 +151,7 @@ fn the_first_screen_of_a_chain_has_its_throughput_and_latency() {
     let mut process = start(&registry);
     for _ in 0..10 {
         chain.performance.transactions_committed.add(20);
-        chain.consensus.block_commit_duration.record(1_000_000);
+        chain.consensus.block_commit_duration.record(Duration::from_millis(1));
         process.advance(1);
     }
     let browser = Browser::start(1440, 900);

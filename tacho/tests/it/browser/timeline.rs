@@ -9,7 +9,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use serde_json::Value;
 use tachometer::query::Settings;
 use tachometer::rules::{RuleFile, RuleManager};
-use tachometer::{Engine, Family, Gauge, History, Listener, ManualClock, Registry};
+use tachometer::{Engine, FamilyOf, Gauge, History, Listener, ManualClock, Registry};
 
 use crate::browser::driver::Browser;
 use crate::browser::history::StopOnDrop;
@@ -154,8 +154,9 @@ fn past_alerts_and_restarts_appear_on_the_timeline() {
 #[ignore = "needs Chromium"]
 fn an_event_names_its_groups_unless_they_are_many() {
     let registry = Registry::new();
-    let queues = registry.metric("queue", "Orders that wait.").family(["shard", "partition"]);
-    let queues: Family<Gauge, 2> = queues.expect("a family");
+    let queues =
+        registry.metric("queue", "Orders that wait.").keys(["shard", "partition"]).family_of();
+    let queues: FamilyOf<Gauge, [String; 2]> = queues.expect("a family");
     let rules = RuleFile::parse("rules.yml", RULES).expect("rules");
     let mut process = Process::start(&registry, rules, false);
     for (partition, length) in [("0", 7.0), ("1", 60.0), ("2", 7.0), ("3", 60.0), ("4", 7.0)] {

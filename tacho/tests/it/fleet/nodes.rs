@@ -25,7 +25,7 @@ fn address_of(node: &Monitor) -> std::net::SocketAddr {
 #[test]
 fn nothing_is_left_out_of_a_node_that_is_scraped_as_text() {
     let (node, metrics) = start_node();
-    metrics.write_duration.record(1_000);
+    metrics.write_duration.record(Duration::from_nanos(1_000));
     let address = address_of(&node);
     let as_text = super::server(move |mut stream| {
         let _ = stream.read(&mut [0; 4_096]);
@@ -53,7 +53,7 @@ fn each_slow_operation_of_a_node_is_listed_once_and_outlives_the_node() {
         let mut timer = StageTimer::start();
         std::thread::sleep(Duration::from_millis(1));
         timer.end_stage(WriteStage::LogWrite);
-        Stages::new(write_duration, write_stages).expect("stages").finish(timer, id);
+        Stages::with_timing(write_duration, write_stages).expect("stages").finish(timer, id);
     };
     // This write precedes the fleet.
     write(0, 1);

@@ -2,7 +2,8 @@
 
 use crate::{assert_logs, samples};
 use renamed::{
-    FamilyOf, FloatHistogram, Histogram, IntHistogram, Metrics, Registry, RegistrySettings, Timing,
+    Buckets, FamilyOf, FloatHistogram, Histogram, IntHistogram, Metrics, Registry,
+    RegistrySettings, Timing,
 };
 use std::time::Duration;
 use test_support::manual_engine;
@@ -49,7 +50,11 @@ fn configured_bounds_replace_those_of_each_kind_of_histogram() {
     library.share.handle(1).record(20.0);
     let metric = |name: &str| registry.metric(name, "");
     metric("library_built").float_histogram(&[1.0]).unwrap().record(20.0);
-    let family = metric("library_family").float_histogram_family(&["shard"], &[1.0]).unwrap();
+    let family = metric("library_family")
+        .buckets(Buckets::computed(&[1.0]))
+        .keys(["shard"])
+        .family_of::<FloatHistogram, Vec<String>>()
+        .unwrap();
     family.at(&["1"]).record(20.0);
     assert_eq!(buckets(&registry), [r#""+Inf"} 1"#, r#""10.0"} 0"#, r#""60.0"} 1"#].repeat(10));
 }

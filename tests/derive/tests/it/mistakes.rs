@@ -53,7 +53,6 @@ fn errors(source: &Path, name: &str, library: &Path) -> Vec<(usize, String, Stri
 #[ignore = "slow"]
 fn each_mistake_is_an_error_that_points_at_it() {
     check("mistakes.txt", "tachometer");
-    check("family_mistakes.txt", "tachometer");
 }
 
 #[test]

@@ -3,9 +3,9 @@
 use crate::{assert_has, samples};
 use renamed::declare::{Alert, Bound, PanelUnit};
 use renamed::{
-    Counter, EnumFamily, Error, Family, FamilyOf, FloatCounter, FloatHistogram, IntGauge,
-    IntHistogram, Labels, Metrics, Registry, StateSet, Timing, TypedFamily, Unit, Unregister,
-    exponential_buckets, linear_buckets,
+    Counter, EnumFamily, Error, FamilyOf, FloatCounter, FloatHistogram, IntGauge, IntHistogram,
+    Labels, Metrics, Registry, StateSet, Timing, Unit, Unregister, exponential_buckets,
+    linear_buckets,
 };
 use std::pin::Pin;
 use std::task::{Context, Poll, Waker};
@@ -103,9 +103,9 @@ fn every_other_type_of_field_registers() {
         state: StateSet<Role>,
         votes: EnumFamily<Counter, Role>,
         #[metrics(labels = ["peer"], limit = 5)]
-        sent: Family<Counter, 1>,
+        sent: FamilyOf<Counter, [String; 1]>,
         #[metrics(labels = ["peer", "role"])]
-        heard: TypedFamily<Counter, (u64, Role)>,
+        heard: FamilyOf<Counter, (u64, Role)>,
         spent: FloatCounter,
         #[metrics(buckets = linear_buckets::<2>(-1.0, 2.0))]
         score: IntHistogram,
@@ -188,7 +188,7 @@ fn a_refused_struct_adds_no_metric_and_removes_none() {
         },
         |registry| {
             let metric = registry.metric("log_appended_bytes_total", "").unit(Unit::Bytes);
-            metric.family::<Counter, 1>(["other"]).unwrap();
+            metric.keys(["other"]).family_of::<Counter, [String; 1]>().unwrap();
             registry.clone()
         },
         |registry| registry.scope([("stream", "also a label of the family")]).unwrap(),

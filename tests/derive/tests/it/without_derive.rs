@@ -1,7 +1,7 @@
 //! Mistakes that the derive makes impossible are logged for what they are in the other forms.
 
 use crate::{assert_has, assert_logs};
-use renamed::{Buckets, Counter, Registry, TypedFamily, Unit};
+use renamed::{Buckets, Counter, FamilyOf, FloatCounter, Registry, Unit};
 use std::time::Duration;
 use test_support::manual_engine;
 
@@ -39,14 +39,14 @@ fn enums_whose_names_are_exchanged_are_exported_under_their_own() {
     assert_logs(&expected, || {
         let registry = Registry::new();
         let metric = |name| registry.metric(name, "Help.");
-        let exchanged: TypedFamily<Counter, (u64, Kind, Outcome)> =
-            metric("exchanged").typed_family(["peer", "result", "kind"]).unwrap();
+        let exchanged: FamilyOf<Counter, (u64, Kind, Outcome)> =
+            metric("exchanged").keys(["peer", "result", "kind"]).family_of().unwrap();
         exchanged.at((2, Kind::Vote, Outcome::Failed)).inc();
-        let doubtful: TypedFamily<Counter, (&str, Kind)> =
-            metric("doubtful").typed_family(["kind", "subkind"]).unwrap();
+        let doubtful: FamilyOf<Counter, (&str, Kind)> =
+            metric("doubtful").keys(["kind", "subkind"]).family_of().unwrap();
         doubtful.at(("raft", Kind::Vote)).inc();
-        let twice: TypedFamily<Counter, (Kind, Kind)> =
-            metric("twice").typed_family(["earlier", "kind"]).unwrap();
+        let twice: FamilyOf<Counter, (Kind, Kind)> =
+            metric("twice").keys(["earlier", "kind"]).family_of().unwrap();
         twice.at((Kind::Vote, Kind::Vote)).inc();
         let expected = [
             r#"exchanged{kind="vote",peer="2",result="failed"} 1"#,
@@ -61,7 +61,10 @@ fn enums_whose_names_are_exchanged_are_exported_under_their_own() {
 fn a_missing_label_value_is_not_logged_as_a_limit() {
     assert_logs(&[r#"has the labels ["shop", "day"], but a lookup gave the values ["a"]"#], || {
         let registry = Registry::new();
-        let spent = registry.metric("spent", "Help.").float_counter_family(&["shop", "day"]);
+        let spent = registry
+            .metric("spent", "Help.")
+            .keys(["shop", "day"])
+            .family_of::<FloatCounter, Vec<String>>();
         let (spent, engine) = (spent.unwrap(), manual_engine(&registry));
         for _ in 0..2 {
             spent.at(&["a"]).add(1.0);

@@ -9,7 +9,10 @@ use receivers::{Receiver, receivers};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
-use tachometer::{ManualClock, Registry, Snapshot, Summary, SummarySettings};
+use tachometer::{
+    Buckets, FloatCounter, FloatHistogram, ManualClock, Registry, Snapshot, Summary,
+    SummarySettings,
+};
 
 /// The histogram bucket layouts. Each run uses one of them.
 pub const BOUNDS: [&[f64]; 3] = [&[0.0, 1.0, 10.0], &[-2.5, 0.5], &[]];
@@ -90,8 +93,17 @@ impl Model {
 pub fn run(bounds: &[f64], operations: &[Operation], mut inspect: impl FnMut(&Snapshot)) {
     let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1_000)));
     let engine = manual_engine_with_clock(&registry, &clock);
-    let spent = registry.metric("spent_total", "Spent.").float_counter_family(&["key"]).unwrap();
-    let sizes = registry.metric("size", "Sizes.").float_histogram_family(&["key"], bounds).unwrap();
+    let spent = registry
+        .metric("spent_total", "Spent.")
+        .keys(["key"])
+        .family_of::<FloatCounter, Vec<String>>()
+        .unwrap();
+    let sizes = registry
+        .metric("size", "Sizes.")
+        .buckets(Buckets::computed(bounds))
+        .keys(["key"])
+        .family_of::<FloatHistogram, Vec<String>>()
+        .unwrap();
     // The quantiles 0 and 1 are exact, and the window is so long that no value expires.
     let settings =
         SummarySettings::new().quantiles(&[0.0, 1.0]).window(Duration::from_secs(1 << 20));

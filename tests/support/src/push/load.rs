@@ -5,7 +5,7 @@ use crate::loopback::wait;
 use crate::push::fixture::{PushFixture, wait_until_delivered, with_short_intervals};
 use crate::push::real::RealServer;
 use std::time::Duration;
-use tachometer::{Counter, Family, Gauge};
+use tachometer::{Counter, FamilyOf, Gauge};
 use tachometer_push::{Pusher, Target};
 
 /// The number of snapshots in the load. The receiver is down during the middle third.
@@ -26,7 +26,7 @@ type ExpectedValue = fn(u64) -> f64;
 pub struct Load {
     pub fixture: PushFixture,
     balance: Gauge,
-    peers: Family<Counter, 1>,
+    peers: FamilyOf<Counter, [String; 1]>,
 }
 
 impl Load {
@@ -41,7 +41,8 @@ impl Load {
 
     fn from_fixture(fixture: PushFixture) -> Load {
         let balance = fixture.registry.gauge("raft_balance", "Falls below zero.").unwrap();
-        let peers = fixture.registry.metric("peers_total", "By peer.").family(["peer"]).unwrap();
+        let peers =
+            fixture.registry.metric("peers_total", "By peer.").keys(["peer"]).family_of().unwrap();
         Load { fixture, balance, peers }
     }
 

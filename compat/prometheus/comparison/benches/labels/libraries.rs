@@ -1,7 +1,7 @@
 //! One step of the workload in each library.
 
 use bench_workloads::shapes::{COUNTERS, GAUGE, HISTOGRAMS, bounds_seconds};
-use tachometer::{Counter, Family, Gauge, Histogram, Metric, Registry, Unit};
+use tachometer::{Counter, FamilyOf, Gauge, Histogram, Metric, Registry, Unit};
 
 const LABELS: [&str; 4] = ["first", "second", "third", "fourth"];
 /// The prefix that keeps the names of the native metrics apart from those of the drop-in.
@@ -49,10 +49,10 @@ pub fn native<const N: usize>() -> Step<N> {
     })
 }
 
-fn family<M: Metric, const N: usize>(name: &str, unit: Unit) -> Family<M, N> {
+fn family<M: Metric, const N: usize>(name: &str, unit: Unit) -> FamilyOf<M, [String; N]> {
     let name = format!("{NATIVE_PREFIX}{name}");
     let metric = Registry::global().metric(&name, "A metric.").unit(unit).limit(20_000);
-    metric.family(std::array::from_fn(|index| LABELS[index])).unwrap()
+    metric.keys(std::array::from_fn(|index| LABELS[index])).family_of().unwrap()
 }
 
 /// Checks that `snapshot` has `sets` series of a counter, with a total of `steps`, both natively and

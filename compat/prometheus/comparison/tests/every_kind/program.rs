@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use tachometer::facade::metrics::{Matcher, PrometheusCompat, Recorder};
 use tachometer::{
-    Counter, Family, FloatCounter, FloatFamily, FloatHistogram, Gauge, Histogram, Registry,
+    Buckets, Counter, FamilyOf, FloatCounter, FloatHistogram, Gauge, Histogram, Registry,
     RegistrySettings, Summary, SummarySettings, UpDownCounter,
 };
 
@@ -76,12 +76,12 @@ fn summary_settings() -> SummarySettings {
 /// The metrics of tachometer's own API.
 struct Native {
     registry: Registry,
-    counters: Family<Counter, 1>,
-    float_counters: FloatFamily<FloatCounter>,
-    up_down_counters: Family<UpDownCounter, 1>,
-    gauges: Family<Gauge, 1>,
-    hdr: Family<Histogram, 1>,
-    explicit: FloatFamily<FloatHistogram>,
+    counters: FamilyOf<Counter, [String; 1]>,
+    float_counters: FamilyOf<FloatCounter, Vec<String>>,
+    up_down_counters: FamilyOf<UpDownCounter, [String; 1]>,
+    gauges: FamilyOf<Gauge, [String; 1]>,
+    hdr: FamilyOf<Histogram, [String; 1]>,
+    explicit: FamilyOf<FloatHistogram, Vec<String>>,
     /// The summary for each value of `key`, with the scope whose unregistration removes it.
     summaries: BTreeMap<&'static str, (Registry, Summary)>,
 }
@@ -90,15 +90,20 @@ impl Native {
     fn new(registry: &Registry) -> Native {
         let metric = |name| registry.metric(name, HELP);
         let keys = ["key"];
-        let explicit =
-            metric("native_explicit").float_histogram_family(&keys, Api::Native.bounds());
+        let explicit = metric("native_explicit")
+            .buckets(Buckets::computed(Api::Native.bounds()))
+            .keys(keys)
+            .family_of::<FloatHistogram, Vec<String>>();
         Native {
             registry: registry.clone(),
-            counters: metric("native_int_total").family(keys).unwrap(),
-            float_counters: metric("native_float_total").float_counter_family(&keys).unwrap(),
-            up_down_counters: metric("native_up_down").family(keys).unwrap(),
-            gauges: metric("native_level").family(keys).unwrap(),
-            hdr: metric("native_hdr").family(keys).unwrap(),
+            counters: metric("native_int_total").keys(keys).family_of().unwrap(),
+            float_counters: metric("native_float_total")
+                .keys(keys)
+                .family_of::<FloatCounter, Vec<String>>()
+                .unwrap(),
+            up_down_counters: metric("native_up_down").keys(keys).family_of().unwrap(),
+            gauges: metric("native_level").keys(keys).family_of().unwrap(),
+            hdr: metric("native_hdr").keys(keys).family_of().unwrap(),
             explicit: explicit.unwrap(),
             summaries: BTreeMap::new(),
         }

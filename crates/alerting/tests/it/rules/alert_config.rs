@@ -8,7 +8,7 @@ use std::time::Duration;
 use tachometer::catalogue::raft::{ElectionResult, RaftMetrics, Rpc, RpcError};
 use tachometer::rules::RuleFile;
 use tachometer::rules::recipes::{AlertConfig, ConsensusKind, Span};
-use tachometer::{Counter, Family, Gauge, Histogram, Registry, Unit};
+use tachometer::{Counter, FamilyOf, Gauge, Histogram, Registry, Unit};
 use test_support::generated::assert_up_to_date;
 use test_support::manual_engine;
 
@@ -116,8 +116,8 @@ struct Node {
     latency: Histogram,
     /// CPU, memory and disk usage.
     host: [Gauge; 3],
-    byzantine: Family<Counter, 2>,
-    violations: Family<Counter, 1>,
+    byzantine: FamilyOf<Counter, [String; 2]>,
+    violations: FamilyOf<Counter, [String; 1]>,
     timeouts: Counter,
     height: Gauge,
 }
@@ -141,9 +141,13 @@ impl Node {
             latency,
             host: ["node_cpu_usage", "node_memory_usage", "node_disk_usage"].map(gauge),
             byzantine: family("hotstuff_byzantine_behaviors_total")
-                .family(["kind", "validator"])
+                .keys(["kind", "validator"])
+                .family_of()
                 .unwrap(),
-            violations: family("hotstuff_safety_violations_total").family(["kind"]).unwrap(),
+            violations: family("hotstuff_safety_violations_total")
+                .keys(["kind"])
+                .family_of()
+                .unwrap(),
             timeouts: counter("hotstuff_liveness_timeouts_total"),
             height: gauge("hotstuff_committed_height"),
         }

@@ -21,7 +21,10 @@ use tachometer::query::{
     Answer, InstantSample, Matcher, Query, QueryError, Series, Settings, Source,
 };
 use tachometer::rules::{Evaluation, RuleFile, RuleManager, RuleObserver, RuleSettings, Rules};
-use tachometer::{Counter, Engine, Gauge, Histogram, History, ManualClock, Registry, Unit};
+use tachometer::{
+    Buckets, Counter, Engine, FloatHistogram, Gauge, Histogram, History, ManualClock, Registry,
+    Unit,
+};
 use tachometer_query::bound::{Bindings, Inputs};
 use test_support::manual_engine_with_clock;
 use test_support::random::Random;
@@ -85,13 +88,17 @@ impl Fixture {
         for (a, period) in [("0", 1), ("1", 6), ("2", 90)] {
             for b in ["x", "y"] {
                 if random.below(period) == 0 {
-                    let counter = metric("jobs_total").family::<Counter, 2>(["a", "b"]).unwrap();
+                    let counter = metric("jobs_total")
+                        .keys(["a", "b"])
+                        .family_of::<Counter, [String; 2]>()
+                        .unwrap();
                     counter.at([a, b]).add(random.below(4));
                     let value = [0.0, 1.0, 0.1, -2.5, 1e17, f64::NAN][random.below(6) as usize];
-                    let level = metric("level").family::<Gauge, 2>(["a", "b"]).unwrap();
+                    let level =
+                        metric("level").keys(["a", "b"]).family_of::<Gauge, [String; 2]>().unwrap();
                     level.handle([a, b]).set(value);
                     let wait = metric("wait_seconds").unit(Unit::Nanoseconds);
-                    let wait = wait.family::<Histogram, 2>(["a", "b"]).unwrap();
+                    let wait = wait.keys(["a", "b"]).family_of::<Histogram, [String; 2]>().unwrap();
                     let bits = if random.below(30) == 0 { 36 } else { 12 };
                     for _ in 0..random.below(4) {
                         wait.at([a, b]).record(50_000 + random.magnitude(bits));
@@ -104,17 +111,21 @@ impl Fixture {
                 }
             }
             if random.below(20) == 0 {
-                let limit = metric("limit").family::<Gauge, 1>(["a"]).unwrap();
+                let limit = metric("limit").keys(["a"]).family_of::<Gauge, [String; 1]>().unwrap();
                 limit.handle([a]).set(random.below(3) as f64);
             }
         }
         // Histograms that the history's sliding windows do not support: very large counts, a very
         // wide range of values, and explicit buckets.
         if random.below(40) == 0 {
-            let large = metric("large").family::<Histogram, 1>(["a"]).unwrap();
+            let large = metric("large").keys(["a"]).family_of::<Histogram, [String; 1]>().unwrap();
             large.at(["0"]).record_n(random.magnitude(10), 1 << 31);
             large.at(["1"]).record(random.magnitude(60));
-            let explicit = metric("explicit").float_histogram_family(&["a"], &[1.0, 2.0]).unwrap();
+            let explicit = metric("explicit")
+                .buckets(Buckets::computed(&[1.0, 2.0]))
+                .keys(["a"])
+                .family_of::<FloatHistogram, Vec<String>>()
+                .unwrap();
             explicit.at(&["0"]).record(random.below(3) as f64);
         }
     }

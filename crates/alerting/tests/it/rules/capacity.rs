@@ -159,7 +159,7 @@ fn refusals_are_logged_when_they_start_and_end() {
         let fixture = Fixture::new(64 << 10);
         let brief =
             fixture.registry.metric("brief_total", "Test.").expire_after(Duration::from_secs(5));
-        let brief = brief.family::<Counter, 1>(["at"]).unwrap();
+        let brief = brief.keys(["at"]).family_of::<Counter, [String; 1]>().unwrap();
         (0..600).for_each(|at| brief.at([&at.to_string()]).inc());
         let _kept = fixture.gauges("kept", 10);
         fixture.run(2);
@@ -178,7 +178,7 @@ fn refusals_are_logged_when_they_start_and_end() {
 fn alerts_of_ended_series_resolve_and_new_series_fit() {
     let fixture = Fixture::new(256 << 10);
     let down = fixture.registry.metric("down", "Test.").expire_after(Duration::from_secs(2));
-    let down = down.family::<Gauge, 1>(["group"]).unwrap();
+    let down = down.keys(["group"]).family_of::<Gauge, [String; 1]>().unwrap();
     let manager = fixture.rules("{alert: Down, expr: down == 1}");
     for round in 0..60 {
         (0..10).for_each(|at| down.handle([&format!("{round}/{at}")]).set(1.0));

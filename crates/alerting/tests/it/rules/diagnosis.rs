@@ -220,7 +220,7 @@ fn slow_writes_are_explained_by_the_stage_of_the_slowest_ones() {
     ] {
         let fleet = Fleet::new(3);
         fleet.run(30, [true; 2], |nodes| {
-            nodes[0].operations.write_duration.record(400 * MS);
+            nodes[0].operations.write_duration.record(Duration::from_millis(400));
             nodes[0].condition.slowest_write_stages.at(stage).add(400 * MS);
             nodes[0].condition.quorum_wait.at(["2"]).add(100 * MS);
             nodes[1].raft.log_append_duration.record(if slow_follower_disk {
@@ -238,7 +238,7 @@ fn slow_writes_are_explained_by_the_stage_of_the_slowest_ones() {
 fn a_full_history_keeps_the_evidence_that_no_rule_reads() {
     let fleet = Fleet::with_history(3, History::builder().max_bytes(1 << 20), 6_000);
     fleet.run(30, [true; 2], |nodes| {
-        nodes[0].operations.write_duration.record(400 * MS);
+        nodes[0].operations.write_duration.record(Duration::from_millis(400));
         nodes[0].condition.slowest_write_stages.at(WriteStage::Apply).add(400 * MS);
     });
     let problems = fleet.engine.handle().degradations();
@@ -265,7 +265,7 @@ fn rare_stalls_of_the_leaders_disk_explain_writes_that_wait_for_their_commit() {
             nodes[0].raft.log_append_duration.record_n(MS / 10, 1_000);
             if second % 5 == 0 {
                 nodes[0].raft.log_append_duration.record(400 * MS);
-                nodes[0].operations.write_duration.record(400 * MS);
+                nodes[0].operations.write_duration.record(Duration::from_millis(400));
                 nodes[0].condition.slowest_write_stages.at(WriteStage::Replication).add(400 * MS);
             }
         });

@@ -6,7 +6,7 @@ use super::lab::{Incident, Lab};
 use std::time::Duration;
 use tachometer::rules::RuleFile;
 use tachometer::rules::recipes::{Anomaly, Bound, BurnRate, Recipe};
-use tachometer::{Counter, Family, Gauge, Histogram, Registry, Unit};
+use tachometer::{Counter, FamilyOf, Gauge, Histogram, Registry, Unit};
 use test_support::random::Random;
 
 /// The length of a run, in seconds.
@@ -46,8 +46,8 @@ struct Program {
     heap: Gauge,
     queue: Gauge,
     messages: Counter,
-    heartbeat: Family<Gauge, 1>,
-    peers: Family<Gauge, 1>,
+    heartbeat: FamilyOf<Gauge, [String; 1]>,
+    peers: FamilyOf<Gauge, [String; 1]>,
     /// Successful and failed calls.
     calls: [Counter; 2],
     random: Random,
@@ -68,8 +68,8 @@ impl Program {
             heap: registry.gauge("heap_megabytes", "Heap.").unwrap(),
             queue: registry.gauge("queue_length", "Queue.").unwrap(),
             messages: registry.counter("messages_total", "Messages.").unwrap(),
-            heartbeat: expiring("heartbeat").family(["node"]).unwrap(),
-            peers: expiring("peer_connected").family(["peer"]).unwrap(),
+            heartbeat: expiring("heartbeat").keys(["node"]).family_of().unwrap(),
+            peers: expiring("peer_connected").keys(["peer"]).family_of().unwrap(),
             calls: ["ok", "error"].map(call),
             random: Random::new(7),
         }

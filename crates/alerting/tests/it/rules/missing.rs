@@ -89,7 +89,11 @@ fn a_misspelt_metric_is_reported_with_the_closest_name() {
 fn a_registered_metric_without_series_is_not_reported() {
     let registry = Registry::new();
     let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
-    let errors = registry.metric("errors_total", "Errors.").family::<Counter, 1>(["kind"]).unwrap();
+    let errors = registry
+        .metric("errors_total", "Errors.")
+        .keys(["kind"])
+        .family_of::<Counter, [String; 1]>()
+        .unwrap();
     registry.histogram("wait_seconds", "Waiting.").unwrap();
     let engine = manual_engine_with_clock(&registry, &clock);
     let history = History::builder().start(&engine).unwrap();

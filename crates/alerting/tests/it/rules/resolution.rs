@@ -70,7 +70,11 @@ fn the_number_of_retained_resolved_alerts_is_bounded() {
 #[test]
 fn omitted_alerts_are_counted_in_a_metric() {
     let registry = Registry::new();
-    let levels = registry.metric("level", "Level.").family::<tachometer::Gauge, 1>(["i"]).unwrap();
+    let levels = registry
+        .metric("level", "Level.")
+        .keys(["i"])
+        .family_of::<tachometer::Gauge, [String; 1]>()
+        .unwrap();
     let engine = manual_engine_with_own_metrics(&registry);
     let history = History::builder().start(&engine).unwrap();
     let text = "groups: [{name: g, limit: 2, rules: [{alert: High, expr: level > 5}]}]";

@@ -218,7 +218,7 @@ impl Chain {
         let Some((_, peers)) = &self.plain else { return };
         for (peer, validator) in senders.iter().filter_map(|id| peers.get(id.checked_sub(1)?)) {
             peer.received(kind).inc();
-            validator.votes(VotePhase::Generic).add((kind == Message::Vote).into());
+            validator.votes(VotePhase::Generic).add(u8::from(kind == Message::Vote));
         }
     }
 
@@ -264,7 +264,7 @@ impl Chain {
         self.is_stuck = !self.is_quorum(&up);
         if let Some((metrics, _)) = &self.plain {
             metrics.consensus.liveness_timeouts.inc();
-            metrics.consensus.view_changes.at(ViewChange::Timeout).add((!self.is_stuck).into());
+            metrics.consensus.view_changes.at(ViewChange::Timeout).add(u8::from(!self.is_stuck));
         }
         if !self.is_stuck {
             (self.view, self.leader) = (view + 1, next);
@@ -314,8 +314,8 @@ impl Chain {
             self.tell(|_, node| node.committed(view));
         }
         if let Some((metrics, _)) = &self.plain {
-            metrics.consensus.votes_sent.at(VotePhase::Generic).add(voters.contains(&0).into());
-            metrics.consensus.blocks_committed.add(self.has_succeeded.into());
+            metrics.consensus.votes_sent.at(VotePhase::Generic).add(u8::from(voters.contains(&0)));
+            metrics.consensus.blocks_committed.add(u8::from(self.has_succeeded));
         }
         (self.view, self.leader) = (view + 1, next);
         self.enter();

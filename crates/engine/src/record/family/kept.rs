@@ -1,9 +1,10 @@
 //! Handles that spare an adapter the lookup of a series, for as long as they are as good as one.
 
-use super::Metric;
-use super::dynamic::Family;
+use super::element::Element;
+use super::labels::Labels;
+use super::of::FamilyOf;
 
-/// A handle to a series of a family that does not expire. Like any handle, it delays [`Family::forget`].
+/// A handle to a series of a family that does not expire. Like any handle, it delays [`FamilyOf::forget`].
 #[derive(Debug)]
 pub struct Kept<M> {
     handle: M,
@@ -11,9 +12,9 @@ pub struct Kept<M> {
     removals: u32,
 }
 
-impl<M: Metric> Kept<M> {
+impl<M: Element> Kept<M> {
     /// Creates the series. Returns `None` if the family expires or has overflowed. This takes a lock.
-    pub fn new<const N: usize>(family: &Family<M, N>, values: [&str; N]) -> Option<Kept<M>> {
+    pub fn new<L: Labels>(family: &FamilyOf<M, L>, values: L::Values<'_>) -> Option<Kept<M>> {
         let dynamic = family.dynamic();
         let removals = dynamic.finished_removals();
         let kept = Kept { handle: family.handle(values), removals };
@@ -22,7 +23,7 @@ impl<M: Metric> Kept<M> {
 
     /// Returns the handle, unless any series was removed from its `family` since it was made.
     #[inline]
-    pub fn get<const N: usize>(&self, family: &Family<M, N>) -> Option<&M> {
+    pub fn get<L: Labels>(&self, family: &FamilyOf<M, L>) -> Option<&M> {
         (family.dynamic().removal_count() == self.removals).then_some(&self.handle)
     }
 }

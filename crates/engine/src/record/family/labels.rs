@@ -4,18 +4,29 @@
 //! type and its `Hash`, so its `Display` runs only when its series is created.
 
 use super::digest::{digest_of, type_bits};
-use crate::options::Encoding;
+use crate::LabelEnum;
+use crate::options::{DeclaredName, Encoding};
+use crate::record::label_values::with_packed;
 use crate::registry::dynamic::key::Packed;
-use crate::{LabelEnum, LabelValue};
 use std::borrow::Cow;
 use std::fmt::{Display, Write as _};
 use std::hash::Hash;
+use std::marker::PhantomData;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV4, SocketAddrV6};
 use std::num::NonZero;
 use std::sync::Arc;
 
-/// The labels of a [`FamilyOf`](crate::FamilyOf): a struct that derives `Labels`, one value, or a
-/// tuple of up to six values. Implement it only with the derive.
+/// The labels of a [`FamilyOf`](crate::FamilyOf). Implement it only with the derive.
+///
+/// | Labels | A lookup takes |
+/// |---|---|
+/// | a struct that derives `Labels` | that struct |
+/// | one value, or a tuple of up to six | the same |
+/// | an array of strings, such as `[String; 2]` or `[&'static str; 2]` | an array of any `&str` |
+/// | `Vec<String>`, if the number of labels is known only at run time | a `&[&str]` |
+///
+/// With a `Vec<String>`, a lookup that has the wrong number of values logs an error, and updates
+/// the family's overflow series.
 ///
 /// | Value | Exported as |
 /// |---|---|
@@ -26,6 +37,7 @@ use std::sync::Arc;
 /// | another enum or a tuple struct that derives `Labels` | its `Display` |
 /// | as a field with `#[metrics(flatten)]`, another struct of labels | its own labels |
 /// | as a field of a struct, any other type with `Hash` and `Display` | its `Display` |
+/// | outside a struct, [`Displayed<T>`] for any other type with `Hash` and `Display` | its `Display`; lookups take a `&T` |
 ///
 /// Values that are exported as their `Display` are told apart by a 120-bit digest of their type and
 /// their `Hash`, which must agree with their `Display`. Values of one type that hash alike share a
@@ -58,7 +70,7 @@ use std::sync::Arc;
 /// ```
 #[diagnostic::on_unimplemented(
     message = "`{Self}` cannot be the labels of a family",
-    note = "write `#[derive(Labels)]` before a type of your own, or put the type in a struct that has it",
+    note = "write `#[derive(Labels)]` before a type of your own, or `Displayed<{Self}>` for a type with `Hash` and `Display`",
     note = "to add labels to a struct of labels, make it a `#[metrics(flatten)]` field of another"
 )]
 pub trait Labels: 'static {
@@ -69,11 +81,20 @@ pub trait Labels: 'static {
     const NAMES: &'static [&'static str];
     #[doc(hidden)]
     const ENCODINGS: &'static [Encoding];
+    /// The number of labels, or `None` if there is one for each name.
+    #[doc(hidden)]
+    const COUNT: Option<usize> = Some(Self::ENCODINGS.len());
     /// Whether a family whose labels are all enums creates its series when it is registered.
     #[doc(hidden)]
     const STARTS_AT_ZERO: bool = true;
     #[doc(hidden)]
     fn key<'k>(values: &'k Self::Values<'_>) -> impl AsRef<[Packed<'k>]>;
+    /// Calls `f` with the key, which then need not be moved or allocated.
+    #[doc(hidden)]
+    #[inline(always)]
+    fn with_key<T>(values: &Self::Values<'_>, f: impl FnOnce(&[Packed<'_>]) -> T) -> T {
+        f(Self::key(values).as_ref())
+    }
     #[doc(hidden)]
     fn texts(values: &Self::Values<'_>) -> Vec<String>;
 }
@@ -105,7 +126,7 @@ pub const fn join<T: Copy, const N: usize>(parts: &[&[T]]) -> [T; N] {
 /// The value of one label.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` cannot be the value of a label here",
-    note = "write `#[derive(Labels)]` before a type of your own, or put the type in a struct that has it"
+    note = "write `#[derive(Labels)]` before a type of your own, or `Displayed<{Self}>` for a type with `Hash` and `Display`"
 )]
 pub trait Value {
     /// What a lookup takes in place of this type. It has the same encoding.
@@ -152,7 +173,7 @@ impl<E: LabelEnum> Value for E {
     type Borrowed<'a> = E;
     type Canonical = E;
     const NAMES: &'static [&'static str] = &[E::NAME];
-    const ENCODING: Encoding = <E as LabelValue>::ENCODING;
+    const ENCODING: Encoding = Encoding::OneOf(E::VALUES, DeclaredName(E::NAME));
     #[inline(always)]
     fn label_key(&self) -> Packed<'_> {
         Packed::number(self.index() as u64)
@@ -181,8 +202,12 @@ macro_rules! values {
         }
     )+};
 }
-values!(Self, Self, <Self as LabelValue>::ENCODING, |value| <Self as LabelValue>::pack(*value)
-    => u8, u16, u32, u64, usize, i8, i16, i32, i64, isize, bool);
+values!(Self, Self, Encoding::Unsigned, |value| Packed::number(*value as u64)
+    => u8, u16, u32, u64, usize);
+values!(Self, Self, Encoding::Signed, |value| Packed::number(*value as u64)
+    => i8, i16, i32, i64, isize);
+values!(Self, Self, Encoding::OneOf(&["false", "true"], DeclaredName("")),
+    |value| Packed::number(u64::from(*value)) => bool);
 values!(&'a str, String, Encoding::Text, |value| Packed::text(value)
     => &str, String, Box<str>, Arc<str>, Cow<'_, str>);
 values!(Self, Self, Encoding::digest::<Self>(), |value| digest_of::<Self>(value)
@@ -209,32 +234,130 @@ impl<V: Value> Value for Option<V> {
     }
 }
 
+/// Makes a label of any type with `Hash` and `Display`, such as the peer ID of another crate. It
+/// appears only in the type of the family, whose lookups take a `&T`.
+///
+/// ```
+/// use std::io::ErrorKind;
+/// use tachometer::{Counter, Displayed, FamilyOf};
+/// static FAILED: FamilyOf<Counter, (Displayed<ErrorKind>, &str)> =
+///     FamilyOf::new("io_errors_total", "Failed calls.").keys(&["error", "call"]);
+/// FAILED.at((&ErrorKind::TimedOut, "read")).inc();
+/// ```
+///
+/// A field of a struct that derives `Labels` does not need it.
+// `Labels` cannot be implemented for `T` itself. The compiler refuses that beside the
+// implementations for tuples and for strings, which could overlap with it.
+#[derive(Debug)]
+pub struct Displayed<T: ?Sized>(PhantomData<T>);
+
+/// The type of one label in the type of a family.
+#[diagnostic::on_unimplemented(
+    message = "`{Self}` cannot be the value of a label here",
+    note = "write `#[derive(Labels)]` before a type of your own, or `Displayed<{Self}>` for a type with `Hash` and `Display`"
+)]
+pub trait LabelType: 'static {
+    /// What a lookup takes.
+    type Argument<'a>;
+    /// See [`Value::NAMES`].
+    const NAMES: &'static [&'static str];
+    const ENCODING: Encoding;
+    fn key_of<'k>(value: &'k Self::Argument<'_>) -> Packed<'k>;
+    fn text_of(value: &Self::Argument<'_>) -> String;
+}
+
 #[diagnostic::do_not_recommend]
-impl<V: Value + 'static> Labels for V {
-    type Values<'a> = V::Borrowed<'a>;
+impl<V: Value + 'static> LabelType for V {
+    type Argument<'a> = V::Borrowed<'a>;
     const NAMES: &'static [&'static str] = <V as Value>::NAMES;
+    const ENCODING: Encoding = <V as Value>::ENCODING;
+    #[inline(always)]
+    fn key_of<'k>(value: &'k Self::Argument<'_>) -> Packed<'k> {
+        value.label_key()
+    }
+    fn text_of(value: &Self::Argument<'_>) -> String {
+        value.label_text()
+    }
+}
+
+impl<T: Shown + ?Sized + 'static> LabelType for Displayed<T> {
+    type Argument<'a> = &'a T;
+    const NAMES: &'static [&'static str] = &[];
+    const ENCODING: Encoding = Encoding::digest::<Self>();
+    #[inline(always)]
+    fn key_of<'k>(value: &'k Self::Argument<'_>) -> Packed<'k> {
+        digest_of::<Self>(value)
+    }
+    fn text_of(value: &Self::Argument<'_>) -> String {
+        text_of(value)
+    }
+}
+
+#[diagnostic::do_not_recommend]
+impl<V: LabelType> Labels for V {
+    type Values<'a> = V::Argument<'a>;
+    const NAMES: &'static [&'static str] = <V as LabelType>::NAMES;
     const ENCODINGS: &'static [Encoding] = &[V::ENCODING];
     #[inline(always)]
     fn key<'k>(value: &'k Self::Values<'_>) -> impl AsRef<[Packed<'k>]> {
-        [value.label_key()]
+        [V::key_of(value)]
     }
     fn texts(value: &Self::Values<'_>) -> Vec<String> {
-        vec![value.label_text()]
+        vec![V::text_of(value)]
+    }
+}
+
+impl<V: LabelType, const N: usize> Labels for [V; N] {
+    type Values<'a> = [V::Argument<'a>; N];
+    const NAMES: &'static [&'static str] = &[];
+    const ENCODINGS: &'static [Encoding] = &[V::ENCODING; N];
+    const STARTS_AT_ZERO: bool = N > 0;
+    #[inline(always)]
+    fn key<'k>(values: &'k Self::Values<'_>) -> impl AsRef<[Packed<'k>]> {
+        // A loop, because the compiler does not always inline `array::map`.
+        let mut key = [Packed::number(0); N];
+        for (packed, value) in key.iter_mut().zip(values) {
+            *packed = V::key_of(value);
+        }
+        key
+    }
+    fn texts(values: &Self::Values<'_>) -> Vec<String> {
+        values.iter().map(V::text_of).collect()
+    }
+}
+
+impl Labels for Vec<String> {
+    type Values<'a> = &'a [&'a str];
+    const NAMES: &'static [&'static str] = &[];
+    const ENCODINGS: &'static [Encoding] = &[];
+    const COUNT: Option<usize> = None;
+    const STARTS_AT_ZERO: bool = false;
+    #[inline]
+    fn key<'k>(values: &'k Self::Values<'_>) -> impl AsRef<[Packed<'k>]> {
+        Vec::from_iter(values.iter().map(|value| Packed::text(value)))
+    }
+    #[inline(always)]
+    fn with_key<T>(values: &Self::Values<'_>, f: impl FnOnce(&[Packed<'_>]) -> T) -> T {
+        with_packed(values, f)
+    }
+    #[inline]
+    fn texts(values: &Self::Values<'_>) -> Vec<String> {
+        values.iter().map(|value| (*value).to_owned()).collect()
     }
 }
 
 macro_rules! tuple {
     ($($type:ident $index:tt),+) => {
-        impl<$($type: Value + 'static),+> Labels for ($($type,)+) {
-            type Values<'a> = ($($type::Borrowed<'a>,)+);
+        impl<$($type: LabelType),+> Labels for ($($type,)+) {
+            type Values<'a> = ($($type::Argument<'a>,)+);
             const NAMES: &'static [&'static str] = &[];
             const ENCODINGS: &'static [Encoding] = &[$($type::ENCODING),+];
             #[inline(always)]
             fn key<'k>(values: &'k Self::Values<'_>) -> impl AsRef<[Packed<'k>]> {
-                [$(values.$index.label_key()),+]
+                [$($type::key_of(&values.$index)),+]
             }
             fn texts(values: &Self::Values<'_>) -> Vec<String> {
-                vec![$(values.$index.label_text()),+]
+                vec![$($type::text_of(&values.$index)),+]
             }
         }
     };
@@ -244,92 +367,3 @@ tuple!(A 0, B 1, C 2);
 tuple!(A 0, B 1, C 2, D 3);
 tuple!(A 0, B 1, C 2, D 3, E 4);
 tuple!(A 0, B 1, C 2, D 3, E 4, F 5);
-
-/// Wraps a field of a struct of labels. The compiler prefers its inherent items, which exist if the
-/// field is a [`Value`], to those of [`Fallback`]. A type of another crate thus needs no wrapper.
-///
-/// The parameter `C` of `label_key` is the type of the field, with `'static` for its lifetime.
-#[derive(Debug)]
-pub struct Probe<R>(pub R);
-
-#[allow(missing_docs)]
-impl<'k, V: Value> Probe<&'k V> {
-    pub const ENCODING: Encoding = V::ENCODING;
-
-    #[inline(always)]
-    #[allow(clippy::extra_unused_type_parameters, reason = "it is called like the fallbacks")]
-    pub fn label_key<C>(self) -> Packed<'k> {
-        self.0.label_key()
-    }
-
-    pub fn label_text(self) -> String {
-        self.0.label_text()
-    }
-}
-
-/// The encoding of a [`Probe`] whose field is not a [`Value`].
-#[allow(missing_docs)]
-pub trait FallbackEncoding {
-    const ENCODING: Encoding;
-}
-
-impl<T: 'static> FallbackEncoding for Probe<&T> {
-    const ENCODING: Encoding = Encoding::digest::<T>();
-}
-
-/// The methods of a [`Probe`] whose field is not a [`Value`]. They take a reference, so that
-/// the compiler prefers those of [`OptionFallback`].
-#[allow(missing_docs)]
-pub trait Fallback<T> {
-    fn label_key<C: 'static>(&self) -> Packed<'static>
-    where
-        T: Shown;
-    fn label_text(&self) -> String
-    where
-        T: Shown;
-}
-
-impl<T> Fallback<T> for Probe<&T> {
-    #[inline(always)]
-    fn label_key<C: 'static>(&self) -> Packed<'static>
-    where
-        T: Shown,
-    {
-        digest_of::<C>(self.0)
-    }
-
-    fn label_text(&self) -> String
-    where
-        T: Shown,
-    {
-        text_of(self.0)
-    }
-}
-
-/// The methods of a [`Probe`] whose field is an `Option` of a type that is not a [`Value`].
-#[allow(missing_docs)]
-pub trait OptionFallback<T> {
-    fn label_key<C: 'static>(self) -> Packed<'static>
-    where
-        T: Shown;
-    fn label_text(self) -> String
-    where
-        T: Shown;
-}
-
-impl<T> OptionFallback<T> for Probe<&Option<T>> {
-    #[inline(always)]
-    fn label_key<C: 'static>(self) -> Packed<'static>
-    where
-        T: Shown,
-    {
-        digest_of::<C>(self.0)
-    }
-
-    fn label_text(self) -> String
-    where
-        T: Shown,
-    {
-        self.0.as_ref().map(text_of).unwrap_or_default()
-    }
-}

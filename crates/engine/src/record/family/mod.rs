@@ -2,27 +2,24 @@
 //!
 //! [`FamilyOf`](crate::FamilyOf) takes label values that are known only at run time, and finds an
 //! existing series in a shared table without locking or allocating. It limits the number of its
-//! series and can expire idle series. [`Family`](crate::Family) and
-//! [`TypedFamily`](crate::TypedFamily) differ from it only in how they take their labels: all three
-//! are a [`lazy`] declaration, a [`table`] and a [`search`].
+//! series and can expire idle series. It is a [`lazy`] declaration, a [`table`] and a
+//! [`search`], which its [`lookup`] wraps.
 //!
 //! [`EnumFamily`](crate::EnumFamily) takes its label values from Rust enums and finds a series by
 //! index, without hashing.
 
 mod digest;
-pub(crate) mod dynamic;
 pub(crate) mod element;
 pub(crate) mod enums;
 pub(crate) mod kept;
-pub(crate) mod label_set;
 pub(crate) mod labels;
 mod lazy;
 pub(crate) mod lookup;
 pub(crate) mod of;
+#[cfg(feature = "derive")]
+pub(crate) mod probe;
 mod search;
 pub(crate) mod table;
-pub(crate) mod typed;
-pub(crate) mod typed_labels;
 
 use super::counter::{Counter, CounterRef};
 use super::gauge::{Gauge, GaugeRef};
@@ -35,9 +32,8 @@ use element::Element;
 use std::fmt;
 use tachometer_kernel::binding::Route;
 
-/// A metric type that a [`Family`](crate::Family), a [`TypedFamily`](crate::TypedFamily) or an
-/// [`EnumFamily`](crate::EnumFamily) can contain: [`Counter`], [`UpDownCounter`], [`Gauge`] or
-/// [`Histogram`].
+/// A metric type that an [`EnumFamily`](crate::EnumFamily) can contain: [`Counter`],
+/// [`UpDownCounter`], [`Gauge`] or [`Histogram`].
 ///
 /// This trait is sealed and cannot be implemented for other types.
 pub trait Metric: Element + fmt::Debug + Sized + 'static {

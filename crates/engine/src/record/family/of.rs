@@ -1,30 +1,24 @@
 //! A family of any type of handle, with any [`Labels`].
-//!
-//! Its lookups own their labels, which they need to format a value when its series is created.
 
 use super::element::Element;
 use super::labels::Labels;
-use super::lazy::{FamilyType, LazyFamily, family_methods};
-use super::search::{Key, Search, lookup_targets, timed_lookup};
+use super::lazy::{FamilyType, LazyFamily};
+use super::lookup::{LookupOf, Values};
 use super::table::SeriesTable;
 use crate::declaration::Label;
+use crate::record::bundle::BundleField;
 use crate::record::ignored::Setter;
-use crate::record::methods::prelude::*;
-use crate::record::timer::{Stopwatch, TimerTarget};
-use crate::registry::dynamic::key::Packed;
-use crate::registry::dynamic::{Format, hash_of};
-use crate::{
-    BundleField, Counter, Error, FloatCounter, FloatHistogram, Gauge, Histogram, IntGauge,
-    IntHistogram, Kind, MetricBuilder, Timing, UpDownCounter,
-};
+use crate::registry::dynamic::{DynamicFamily, Purpose};
+use crate::{Buckets, Error, Kind, MetricBuilder, Precision, Registry, Unit};
 use std::fmt;
 use std::marker::PhantomData;
+use std::time::Duration;
 
 /// A metric with one series of the type `M` for each value of the [`Labels`] `L`.
 ///
-/// `M` is a [`Counter`], [`UpDownCounter`], [`IntGauge`], [`Gauge`], [`Timing`], [`Histogram`],
-/// [`IntHistogram`], [`FloatCounter`] or [`FloatHistogram`]. [`at`](Self::at) looks a series up in a
-/// table that all threads share. It takes a lock, formats and allocates only to create a series.
+/// `M` is a `Counter`, `UpDownCounter`, `IntGauge`, `Gauge`, `Timing`, `Histogram`, `IntHistogram`,
+/// `FloatCounter` or `FloatHistogram`. [`at`](Self::at) looks a series up in a table that all
+/// threads share. It takes a lock, formats and allocates only to create a series.
 ///
 /// ```
 /// use tachometer::{Counter, FamilyOf};
@@ -77,7 +71,7 @@ use std::marker::PhantomData;
 /// ```
 #[doc(alias = "CounterVec", alias = "GaugeVec", alias = "HistogramVec")]
 pub struct FamilyOf<M: Element, L: Labels> {
-    inner: LazyFamily<&'static [&'static str]>,
+    inner: LazyFamily,
     types: PhantomData<fn() -> (M, L)>,
 }
 
@@ -90,8 +84,7 @@ impl MetricBuilder<'_> {
     /// each label.
     pub fn family_of<M: Element, L: Labels>(mut self) -> Result<FamilyOf<M, L>, Error> {
         self.keys = names_or(&self.keys, L::NAMES);
-        self.options.encodings = L::ENCODINGS;
-        let family = FamilyOf::<M, L>::TYPE.register(self, L::ENCODINGS.len())?;
+        let family = FamilyOf::<M, L>::TYPE.register(self)?;
         Ok(FamilyOf::from_registered(SeriesTable::new(family)))
     }
 }
@@ -112,7 +105,7 @@ impl<M: Element, L: Labels> BundleField for FamilyOf<M, L> {
         names_or(keys, L::NAMES).into_iter().map(|name| Label { name, values: None }).collect()
     }
 
-    fn register(metric: MetricBuilder<'_>) -> Result<Self, Error> {
+    fn from_builder(metric: MetricBuilder<'_>) -> Result<Self, Error> {
         metric.family_of()
     }
 
@@ -126,21 +119,21 @@ impl<M: Element, L: Labels> BundleField for FamilyOf<M, L> {
 }
 
 impl<M: Element, L: Labels> FamilyOf<M, L> {
-    const TYPE: FamilyType = FamilyType::of::<M>().starting_at_zero(L::STARTS_AT_ZERO);
+    const TYPE: FamilyType = FamilyType::of::<M, L>();
 
     /// Creates a family for use in a `static`. It registers itself in
-    /// [`Registry::global`](crate::Registry::global) on first use. See [`Counter::new`].
+    /// [`Registry::global`] on first use. See [`Counter::new`](crate::Counter::new).
     pub const fn new(name: &'static str, help: &'static str) -> Self {
-        let inner = LazyFamily::new(Self::TYPE, name, help, L::NAMES, L::ENCODINGS);
+        let inner = LazyFamily::new(Self::TYPE, name, help, L::NAMES);
         FamilyOf { inner, types: PhantomData }
     }
 
     fn from_registered(table: SeriesTable) -> Self {
-        FamilyOf { inner: LazyFamily::from_registered::<M>(table, &[]), types: PhantomData }
+        FamilyOf { inner: LazyFamily::from_registered(Self::TYPE, table), types: PhantomData }
     }
 
-    /// Names the labels of a `static` family. A tuple or a plain value needs that, and a type that
-    /// derives `Labels` has names of its own.
+    /// Names the labels of a `static` family. Only a type that derives `Labels`, or comes from
+    /// [`labels!`](crate::labels), has names of its own.
     ///
     /// Has no effect on a registered family, whose next use then logs a warning.
     #[track_caller]
@@ -158,7 +151,7 @@ impl<M: Element, L: Labels> FamilyOf<M, L> {
     #[inline(always)]
     #[doc(alias = "with_label_values", alias = "get_or_create")]
     pub fn at<'a>(&'a self, labels: L::Values<'a>) -> LookupOf<'a, M, L> {
-        LookupOf(Search::new(self.inner.table_for_update(), Values::new(labels)))
+        LookupOf::new(self.inner.table_for_update(), labels)
     }
 
     /// Registers a `static` family immediately.
@@ -166,11 +159,162 @@ impl<M: Element, L: Labels> FamilyOf<M, L> {
     /// # Errors
     /// Returns an error if the name is invalid, or is already registered with a different
     /// definition or with labels of other types.
-    pub fn register_now(&self) -> Result<(), Error> {
+    pub fn register(&self) -> Result<(), Error> {
         self.inner.register()
     }
 
-    family_methods!(L::Values<'_>, Values::<L, _>::new);
+    /// Returns an owned handle to the series with the label values `values`, which saves the
+    /// lookup. The series does not expire while a handle exists.
+    ///
+    /// This takes no lock if the series exists, unless it is a gauge or holds floats. But all
+    /// threads share a series' count of handles, so keep the handle, or use [`at`](Self::at).
+    pub fn handle(&self, values: L::Values<'_>) -> M {
+        self.inner.handle(Values::<L, _>::new(values), Purpose::Handle)
+    }
+
+    /// Returns a handle that owns the series with the label values `values`.
+    ///
+    /// The series is removed when its last handle is dropped, regardless of
+    /// [`expire_after`](Self::expire_after). Store the handle with the thing that it describes,
+    /// such as a peer.
+    ///
+    /// The last update appears in at least one complete snapshot. Two snapshots later, the
+    /// series is removed and push targets are notified that it has ended. If a new handle is
+    /// created before the removal, the series continues from its previous value. After the
+    /// removal, it starts from zero. Updates through [`at`](Self::at) also keep the series
+    /// alive, but only until the first snapshot without a new update.
+    pub fn member(&self, values: L::Values<'_>) -> M {
+        self.inner.handle(Values::<L, _>::new(values), Purpose::OwningHandle)
+    }
+
+    /// Removes all series whose label `label` is exported as `value`, for example after a peer
+    /// has left.
+    ///
+    /// A series that has handles is removed once they are dropped. A counter or histogram that
+    /// is still being updated is removed after the first snapshot without a new update. A gauge
+    /// is not removed if it is set through [`at`](Self::at) after this call.
+    ///
+    /// Using a removed series again restores it, as described for [`member`](Self::member).
+    /// This method does nothing if the family has no label named `label`.
+    ///
+    /// If label values come and go, prefer [`expire_after`](Self::expire_after), which removes
+    /// idle series automatically.
+    pub fn forget(&self, label: &str, value: &str) {
+        self.dynamic().forget(label, value);
+    }
+
+    /// Removes the series with the label values `values`, even if it has handles. Returns
+    /// `false` if there is no such series.
+    ///
+    /// The series ends as described for [`Registry::unregister`]:
+    /// its final value appears in one more snapshot, and later updates through its handles are
+    /// not exported. The series immediately stops counting towards the family's limit, and
+    /// using the same values again starts a new series from zero.
+    ///
+    /// An update through the family, such as `at(..).add(..)`, is not lost to a concurrent
+    /// removal.
+    ///
+    /// If label values come and go, prefer [`expire_after`](Self::expire_after), which removes
+    /// idle series automatically.
+    #[doc(alias = "remove_label_values")]
+    pub fn remove(&self, values: L::Values<'_>) -> bool {
+        self.inner.remove(Values::<L, _>::new(values))
+    }
+
+    /// [Removes](Self::remove) every series except the overflow series. The family stays
+    /// registered.
+    ///
+    /// Prefer [`expire_after`](Self::expire_after) to remove idle series, or [unregister the
+    /// scope](crate::Registry::unregister) of a component that goes away.
+    pub fn clear(&self) {
+        self.dynamic().clear();
+    }
+
+    /// Unregisters the family and all of its series, as described for
+    /// [`Registry::unregister`]. Later updates through this value
+    /// or its clones are discarded.
+    ///
+    /// A `static` family stays registered, and is only [cleared](Self::clear).
+    pub fn unregister(&self) {
+        self.dynamic().unregister();
+    }
+
+    /// Sets the unit; see [`Unit`] for the suffix that the name must have.
+    ///
+    /// Has no effect on a registered family, whose next use then logs a warning.
+    #[track_caller]
+    pub const fn unit(mut self, unit: Unit) -> Self {
+        if self.inner.accepts(Setter::Unit) {
+            self.inner.options.unit = unit;
+        }
+        self
+    }
+
+    /// Sets the precision of the family's histograms. Defaults to the [registry's
+    /// setting](crate::RegistrySettings).
+    ///
+    /// Has no effect on a registered family, whose next use then logs a warning.
+    #[track_caller]
+    pub const fn precision(mut self, precision: Precision) -> Self {
+        if self.inner.accepts(Setter::Precision) {
+            self.inner.options.precision = Some(precision);
+        }
+        self
+    }
+
+    /// Sets the bucket bounds of the family's histograms.
+    ///
+    /// Has no effect on a registered family, whose next use then logs a warning.
+    #[track_caller]
+    pub const fn buckets(mut self, buckets: Buckets) -> Self {
+        if self.inner.accepts(Setter::Buckets) {
+            self.inner.options.buckets = buckets;
+        }
+        self
+    }
+
+    /// Sets the maximum number of series. Defaults to the [registry's
+    /// setting](crate::RegistrySettings).
+    ///
+    /// Has no effect on a registered family, whose next use then logs a warning.
+    #[track_caller]
+    pub const fn limit(mut self, series: usize) -> Self {
+        if self.inner.accepts(Setter::Limit) {
+            self.inner.options.limit = Some(series);
+        }
+        self
+    }
+
+    /// Removes series that have no handle and have not been updated for the given time.
+    ///
+    /// An [`UpDownCounter`](crate::UpDownCounter) series expires only when its value is zero,
+    /// because any other value means that the series is still in use.
+    ///
+    /// The value of a [`Gauge`](crate::Gauge) stays valid without updates. A gauge series
+    /// therefore expires only if it was changed through [handles](Self::handle) alone and they
+    /// have been dropped, or after a call to [`forget`](Self::forget). One for which a lookup
+    /// has made a [guard](crate::GaugeGuard) also expires when its value is zero.
+    ///
+    /// Has no effect on a registered family, whose next use then logs a warning.
+    #[track_caller]
+    pub const fn expire_after(mut self, idle: Duration) -> Self {
+        if self.inner.accepts(Setter::ExpireAfter) {
+            self.inner.options.expire_after = Some(idle);
+        }
+        self
+    }
+
+    #[inline]
+    pub(super) fn dynamic(&self) -> &DynamicFamily {
+        &self.inner.table().family
+    }
+}
+
+/// Returns a view of the registry of `family` that has its constant labels, and the family's name. An
+/// adapter can then register further metrics beside it. Returns `None` if the registry was dropped.
+pub fn origin_of<M: Element, L: Labels>(family: &FamilyOf<M, L>) -> Option<(Registry, &str)> {
+    let family = family.dynamic();
+    Some((family.registry_view()?, &family.definition().name))
 }
 
 impl<M: Element, L: Labels> Clone for FamilyOf<M, L> {
@@ -184,103 +328,4 @@ impl<M: Element, L: Labels> fmt::Debug for FamilyOf<M, L> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("FamilyOf").field(&self.inner.name()).finish()
     }
-}
-
-/// The label values of one lookup. `V` is `L::Values<'a>`.
-///
-/// It is a parameter because the compiler forgets that `L` is `'static` when it checks whether a
-/// future is `Send`. It could then not resolve a field of the type `L::Values<'a>`.
-struct Values<'a, L, V>(V, PhantomData<fn() -> (&'a (), L)>);
-
-impl<'a, L: Labels> Values<'a, L, L::Values<'a>> {
-    #[inline(always)]
-    fn new(values: L::Values<'a>) -> Self {
-        Values(values, PhantomData)
-    }
-}
-
-impl<'a, L: Labels> Key for Values<'a, L, L::Values<'a>> {
-    #[inline(always)]
-    fn with_packed<T>(&self, f: impl FnOnce(u64, &[Packed<'_>]) -> T) -> T {
-        let key = L::key(&self.0);
-        f(hash_of(key.as_ref()), key.as_ref())
-    }
-
-    #[inline]
-    fn with_format<T>(&self, f: impl FnOnce(u64, &[Packed<'_>], Format<'_>) -> T) -> T {
-        self.with_packed(|hash, values| f(hash, values, Some(&|| L::texts(&self.0))))
-    }
-}
-
-/// A series of a [`FamilyOf`], identified by its labels. It has the methods of `M`, each of which
-/// looks the series up. Leave out the parameter `V`.
-///
-/// ```
-/// # async fn example(calls: &tachometer::FamilyOf<tachometer::Timing, &'static str>) {
-/// let _stopwatch = calls.at("append").start();
-/// let body = calls.at("fetch").time_future(async { "the response" }).await;
-/// # }
-/// ```
-#[must_use = "the series is not looked up until a value is recorded"]
-pub struct LookupOf<'a, M, L: Labels, V = <L as Labels>::Values<'a>>(
-    Search<'a, M, Values<'a, L, V>>,
-);
-
-impl<M, L: Labels> fmt::Debug for LookupOf<'_, M, L> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (name, values) = (self.0.family_name(), L::texts(&self.0.key.0));
-        f.debug_struct("LookupOf").field("family", &name).field("values", &values).finish()
-    }
-}
-
-impl<'a, M: Element, L: Labels> LookupOf<'a, M, L> {
-    lookup_targets!(M, Values<'a, L, L::Values<'a>>);
-}
-
-impl<L: Labels> LookupOf<'_, Counter, L> {
-    counter_methods!([]);
-}
-
-impl<L: Labels> LookupOf<'_, UpDownCounter, L> {
-    up_down_methods!([]);
-}
-
-impl<L: Labels> LookupOf<'_, Gauge, L> {
-    gauge_methods!([]);
-}
-
-impl<L: Labels> LookupOf<'_, IntGauge, L> {
-    int_gauge_methods!([]);
-}
-
-impl<L: Labels> LookupOf<'_, FloatCounter, L> {
-    float_counter_methods!([]);
-}
-
-impl<L: Labels> LookupOf<'_, IntHistogram, L> {
-    int_histogram_methods!([]);
-}
-
-impl<'a, L: Labels> LookupOf<'a, Histogram, L> {
-    histogram_methods!([] Self, Stopwatch<Self>, SampledTimer<'a, Self>, use<L>);
-}
-
-impl<'a, L: Labels> LookupOf<'a, FloatHistogram, L> {
-    float_histogram_methods!([] Self, Stopwatch<Self>, SampledTimer<'a, Self>, use<L>);
-}
-
-impl<'a, L: Labels> LookupOf<'a, Timing, L> {
-    timing_methods!([] Self, Stopwatch<Self>, SampledTimer<'a, Self>, use<L>);
-}
-
-impl<L: Labels> TimerTarget for LookupOf<'_, Histogram, L> {
-    timed_lookup!();
-}
-
-impl<L: Labels> TimerTarget for LookupOf<'_, FloatHistogram, L> {
-    timed_lookup!();
-}
-
-impl<L: Labels> TimerTarget for LookupOf<'_, Timing, L> {
-    timed_lookup!();
 }

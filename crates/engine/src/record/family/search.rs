@@ -1,4 +1,4 @@
-//! The lookup of a series by its label values, which every family with run-time labels uses.
+//! The lookup of a series by its label values, apart from the types of the labels.
 
 use super::element::Element;
 use super::table::SeriesTable;
@@ -15,16 +15,13 @@ use tachometer_kernel::record::{FastAccess, Update};
 use tachometer_model::durations::DurationScale;
 
 /// The label values of a lookup.
-pub trait Key {
+pub(super) trait Key {
     /// Calls `f` with the hash of the values, and the values in the form that a table compares.
     /// This can run application code, so it must come before an update begins.
     fn with_packed<T>(&self, f: impl FnOnce(u64, &[Packed<'_>]) -> T) -> T;
 
     /// Like [`Key::with_packed`], for a caller that may create the series.
-    #[inline]
-    fn with_format<T>(&self, f: impl FnOnce(u64, &[Packed<'_>], Format<'_>) -> T) -> T {
-        self.with_packed(|hash, values| f(hash, values, None))
-    }
+    fn with_format<T>(&self, f: impl FnOnce(u64, &[Packed<'_>], Format<'_>) -> T) -> T;
 }
 
 impl<K: Key> Key for &K {
@@ -40,7 +37,7 @@ impl<K: Key> Key for &K {
 }
 
 /// A series of the type `M` that has not been looked up yet.
-pub(crate) struct Search<'a, M, K> {
+pub(super) struct Search<'a, M, K> {
     /// If this is `None`, updates are discarded.
     table: Option<&'a SeriesTable>,
     pub(super) key: K,
@@ -232,41 +229,3 @@ impl<M: Element, K: Key> Target for Search<'_, M, K> {
         self.place().map_or(NO_HDR_SLOT, |place| self.storage().hdr_slot(place))
     }
 }
-
-/// Defines the methods that a public lookup, which wraps a `Search<$element, $key>`, has beside those
-/// of its kind.
-macro_rules! lookup_targets {
-    ($element:ty, $key:ty) => {
-        #[inline(always)]
-        fn target(self) -> Search<'a, $element, $key> {
-            self.0
-        }
-
-        #[inline(always)]
-        fn shared_target(&self) -> Search<'a, $element, &$key> {
-            self.0.by_ref()
-        }
-    };
-}
-pub(super) use lookup_targets;
-
-/// Defines the items of [`TimerTarget`](crate::record::timer::TimerTarget) for a public lookup.
-macro_rules! timed_lookup {
-    () => {
-        #[inline(always)]
-        fn recorder(&self) -> impl Record {
-            self.0.by_ref()
-        }
-
-        #[inline(always)]
-        fn reserve(&mut self) {
-            self.0.reserve();
-        }
-
-        #[inline(always)]
-        fn sampling_slot(&self) -> u32 {
-            self.0.by_ref().sampling_slot()
-        }
-    };
-}
-pub(super) use timed_lookup;

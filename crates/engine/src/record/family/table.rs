@@ -63,6 +63,7 @@ impl SeriesTable {
             let slot = family.overflow_with_pending_export().slot() as u32;
             return apply(Update::Add { slot, n: 1 });
         }
+        family.check_label_count(values);
         // A series can be removed between its creation and the update, and a snapshot can then take
         // its final value. So the slot always comes from a lookup inside the update, which the
         // snapshot waits for.
@@ -112,6 +113,7 @@ impl SeriesTable {
         let family = &*self.family;
         let existing = if purpose == Purpose::Handle { family.try_acquire(values) } else { None };
         let guard = existing.or_else(|| {
+            family.check_label_count(values);
             let Some(_busy) = Busy::begin() else {
                 return (!family.has_ended()).then(|| family.acquire(values, None));
             };

@@ -1,6 +1,5 @@
 //! `FloatCounter`: a total with a fraction.
 
-use super::route;
 use crate::logging::warn_once;
 use crate::record::counter::add_slowly;
 use crate::record::handle::{RawHandle, single_series};
@@ -45,11 +44,11 @@ impl FloatCounter {
     /// Returns an error if the name is invalid or is already registered with a different
     /// definition.
     #[inline]
-    pub fn register_now(&self) -> Result<(), Error> {
+    pub fn register(&self) -> Result<(), Error> {
         self.raw.register(Kind::FloatCounter, &Buckets::Auto, single_series)
     }
 
-    /// Returns the route of a handle that has no guard, and registers a `static` if necessary.
+    /// Returns the route, and registers a `static` if necessary.
     #[inline]
     fn resolve(&self) -> Route {
         self.raw.resolve(Kind::FloatCounter, &Buckets::Auto, single_series)
@@ -58,13 +57,10 @@ impl FloatCounter {
     #[cold]
     #[inline(never)]
     fn update_slowly(&self, change: impl Change) {
-        self.raw.with_guard(|guard| match guard {
-            Some(guard) => route::apply(self.raw.binding(), guard, &change),
-            None => match self.resolve() {
-                route if route.is_sink() => add_slowly(route.slot(), 1),
-                route => change.apply_slowly(Place::of(route.slot())),
-            },
-        });
+        match self.resolve() {
+            route if route.is_sink() => add_slowly(route.slot(), 1),
+            route => change.apply_slowly(Place::of(route.slot())),
+        }
     }
 
     #[inline(always)]
@@ -109,7 +105,7 @@ impl Clone for FloatCounter {
     /// Returns another handle to the same series. Registers a `static` first if necessary.
     #[inline]
     fn clone(&self) -> Self {
-        if self.raw.with_guard(|guard| guard.is_none()) && !self.raw.route().is_ready() {
+        if !self.raw.route().is_ready() {
             self.resolve();
         }
         FloatCounter { raw: self.raw.duplicate() }

@@ -3,7 +3,7 @@
 use super::series::{Declaration, FloatHandle, FloatSeries};
 use crate::record::handle::RawHandle;
 use crate::record::methods::prelude::*;
-use crate::record::timer::{Stopwatch, TimerTarget};
+use crate::record::timer::TimerTarget;
 use crate::registry::SlotGuard;
 use crate::{Error, FloatCounter, Kind};
 
@@ -23,7 +23,7 @@ macro_rules! float_handle {
         /// Returns an error if the name or the bounds are invalid, or the name is already
         /// registered with a different definition.
         #[inline]
-        pub fn register_now(&self) -> Result<(), Error> {
+        pub fn register(&self) -> Result<(), Error> {
             self.0.register()
         }
 
@@ -68,18 +68,13 @@ pub struct FloatHistogram(pub(crate) FloatHandle);
 
 impl FloatHistogram {
     float_handle!();
-    float_histogram_methods!([&] &Self, Stopwatch<&Self>, SampledTimer<'_, &Self>, use<>);
+    float_histogram_methods!([&] &Self, use<>);
 }
 
 impl TimerTarget for &FloatHistogram {
     #[inline(always)]
     fn recorder(&self) -> impl Record {
         self.target()
-    }
-
-    #[inline(always)]
-    fn reserve(&mut self) {
-        self.target().settle();
     }
 
     #[inline(always)]

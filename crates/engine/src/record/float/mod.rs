@@ -7,8 +7,6 @@
 pub(crate) mod bounds;
 pub(crate) mod cells;
 pub(crate) mod counter;
-pub(crate) mod family;
 pub(crate) mod handles;
 mod register;
-mod route;
 pub(crate) mod series;

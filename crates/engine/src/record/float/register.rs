@@ -1,16 +1,13 @@
 //! Registers float metrics, alone and as fields of a bundle.
 
 use super::counter::FloatCounter;
-use super::family::{FloatFamily, FloatMetric};
 use super::handles::{FloatHistogram, IntHistogram};
 use super::series::{FloatHandle, FloatSeries};
-use crate::declaration::Label;
 use crate::limits::MAX_BUCKETS;
 use crate::record::builder::register_slot;
-use crate::record::family::table::SeriesTable;
 use crate::record::handle::RawHandle;
 use crate::time::clock;
-use crate::{Buckets, BundleField, Error, Kind, MetricBuilder, Unit};
+use crate::{Buckets, Error, Kind, MetricBuilder, Unit};
 use tachometer_model::definition::{DefinitionExt as _, check_float_bounds};
 
 impl MetricBuilder<'_> {
@@ -42,32 +39,6 @@ impl MetricBuilder<'_> {
     #[inline]
     pub fn int_histogram(self, bounds: &[f64]) -> Result<IntHistogram, Error> {
         Ok(IntHistogram(self.float_histogram(bounds)?.0))
-    }
-
-    /// Registers a family of float counters with the label names `keys`.
-    ///
-    /// # Errors
-    /// See [`MetricBuilder::float_counter`].
-    pub fn float_counter_family(self, keys: &[&str]) -> Result<FloatFamily<FloatCounter>, Error> {
-        self.check_float_settings(&[])?.float_family(keys)
-    }
-
-    /// Registers a family of float histograms with the label names `keys`.
-    ///
-    /// # Errors
-    /// See [`MetricBuilder::float_histogram`].
-    pub fn float_histogram_family(
-        self,
-        keys: &[&str],
-        bounds: &[f64],
-    ) -> Result<FloatFamily<FloatHistogram>, Error> {
-        self.with_bounds(bounds)?.float_family(keys)
-    }
-
-    fn float_family<M: FloatMetric>(mut self, keys: &[&str]) -> Result<FloatFamily<M>, Error> {
-        self.keys = keys.iter().map(|&key| key.to_owned()).collect();
-        let family = self.register_dynamic(M::SERIES_KIND, keys.len())?;
-        Ok(FloatFamily::new(SeriesTable::new(family)))
     }
 
     /// Registers a float histogram that is a field of a bundle, with the bounds from its `buckets`
@@ -118,31 +89,5 @@ impl MetricBuilder<'_> {
             (Buckets::Auto, Unit::None | Unit::Ratio) => Buckets::FRACTION,
             (buckets, unit) => buckets.bounds(unit),
         }
-    }
-}
-
-impl<M: FloatMetric> BundleField for FloatFamily<M> {
-    const KIND: Kind = M::SERIES_KIND;
-
-    fn labels(keys: &[String]) -> Vec<Label> {
-        keys.iter().map(|key| Label { name: key.clone(), values: None }).collect()
-    }
-
-    fn register(mut metric: MetricBuilder<'_>) -> Result<Self, Error> {
-        let keys = std::mem::take(&mut metric.keys);
-        let keys: Vec<&str> = keys.iter().map(String::as_str).collect();
-        if Self::KIND == Kind::FloatCounter {
-            return metric.check_float_settings(&[])?.float_family(&keys);
-        }
-        let bounds = metric.take_bounds();
-        metric.with_bounds(bounds)?.float_family(&keys)
-    }
-
-    fn forget(&self, label: &str, value: &str) {
-        FloatFamily::forget(self, label, value);
-    }
-
-    fn unregister_field(&self) {
-        self.unregister();
     }
 }

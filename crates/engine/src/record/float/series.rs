@@ -1,28 +1,27 @@
 //! The series behind the handle of a float histogram, and the registration of a `static` one.
 
 use super::cells::ExactBuckets;
-use super::route;
 use crate::record::builder::register_slot;
 use crate::record::late::Late;
 use crate::record::target::{Change, IfMissing, Record, Storage, Target, update_at};
 use crate::registry::SlotGuard;
 use crate::registry::allocation::{NO_HDR_SLOT, Place};
 use crate::{Definition, Error, Kind, Registry, Unit};
-use tachometer_kernel::binding::{Binding, Route};
+use tachometer_kernel::binding::Route;
 use tachometer_kernel::record::Update;
 use tachometer_kernel::slots::SINK;
 use tachometer_kernel::sync::reentrancy::Busy;
 use tachometer_model::definition::DefinitionExt as _;
 
 /// One series of a float histogram.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct FloatSeries {
-    binding: Binding,
+    route: Route,
     hdr_slot: u32,
     /// `None` if there is no `guard`.
     buckets: Option<&'static ExactBuckets>,
     /// Keeps the series' storage allocated. If the metric has no storage for floats, this is the
-    /// slot of a counter of its updates, and `binding` stays unbound.
+    /// slot of a counter of its updates, and `route` is unbound.
     guard: Result<SlotGuard, u32>,
 }
 
@@ -32,19 +31,8 @@ static DISCARDING: FloatSeries = FloatSeries::rejected(SINK as u32);
 impl FloatSeries {
     #[inline]
     pub(crate) fn new(guard: SlotGuard, buckets: Option<&'static ExactBuckets>) -> FloatSeries {
-        let binding = Binding::new(Route::new(guard.slot(), 0));
-        FloatSeries { binding, ..FloatSeries::looked_up(guard, buckets) }
-    }
-
-    /// Like [`FloatSeries::new`], for a series whose first update must not be lost to a removal.
-    #[inline]
-    pub(super) fn looked_up(guard: SlotGuard, buckets: Option<&'static ExactBuckets>) -> Self {
-        FloatSeries {
-            binding: Binding::new(Route::UNBOUND),
-            hdr_slot: guard.hdr_slot(),
-            buckets,
-            guard: Ok(guard),
-        }
+        let route = Route::new(guard.slot(), 0);
+        FloatSeries { route, hdr_slot: guard.hdr_slot(), buckets, guard: Ok(guard) }
     }
 
     /// Returns the series of a float histogram that was just registered.
@@ -56,18 +44,10 @@ impl FloatSeries {
     /// Returns a series that only counts its updates, in the integer counter in `slot`.
     pub(crate) const fn rejected(slot: u32) -> FloatSeries {
         FloatSeries {
-            binding: Binding::new(Route::UNBOUND),
+            route: Route::UNBOUND,
             hdr_slot: NO_HDR_SLOT,
             buckets: None,
             guard: Err(slot),
-        }
-    }
-
-    /// Makes the handle record only in its present series, even if that is removed.
-    #[inline(always)]
-    pub(super) fn settle(&self) {
-        if let Ok(guard) = &self.guard {
-            route::settle(&self.binding, guard);
         }
     }
 
@@ -75,19 +55,8 @@ impl FloatSeries {
     #[inline(never)]
     fn update_slowly(&self, change: impl Change) {
         match &self.guard {
-            Ok(guard) => route::apply(&self.binding, guard, &change),
+            Ok(guard) => change.apply_slowly(guard.place()),
             Err(slot) => update_at(Place::of(*slot), |slot| Update::Add { slot, n: 1 }),
-        }
-    }
-}
-
-impl Clone for FloatSeries {
-    #[inline]
-    fn clone(&self) -> FloatSeries {
-        FloatSeries {
-            binding: Binding::new(self.binding.load()),
-            guard: self.guard.clone(),
-            ..*self
         }
     }
 }
@@ -95,7 +64,7 @@ impl Clone for FloatSeries {
 impl Record for &FloatSeries {
     #[inline(always)]
     fn update(self, change: impl Change) {
-        let slot = self.binding.load().scalar();
+        let slot = self.route.scalar();
         if !change.try_apply(Place { slot, hdr_slot: self.hdr_slot }) {
             self.update_slowly(change);
         }

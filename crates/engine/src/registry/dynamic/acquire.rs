@@ -86,12 +86,7 @@ impl DynamicFamily {
         format: Format<'_>,
         purpose: Purpose,
     ) -> SlotGuard {
-        if values.len() != self.config.label_names.len()
-            && !self.is_rejected
-            && let Some(_busy) = Busy::begin()
-        {
-            self.log_label_count(values);
-        }
+        self.check_label_count(values);
         let access = Access::enter();
         let must_lend = purpose == Purpose::Reference
             && self.get(&access, hash, values).is_some_and(|member| !member.lends_slots());

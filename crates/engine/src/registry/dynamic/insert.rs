@@ -16,6 +16,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use tachometer_kernel::lease::Lease;
 use tachometer_kernel::locks;
 use tachometer_kernel::record::{GaugeChange, Update, apply};
+use tachometer_kernel::sync::reentrancy::Busy;
 use tachometer_model::Definition;
 use tachometer_model::layout::Labels;
 
@@ -97,11 +98,15 @@ impl DynamicFamily {
         self.get_or_insert(values, &texts, purpose)
     }
 
-    /// Logs, once, that a lookup does not have one value for each label.
-    pub(super) fn log_label_count(&self, values: &[Packed<'_>]) {
+    /// Logs an error, once, if a lookup does not have one value for each label.
+    pub(crate) fn check_label_count(&self, values: &[Packed<'_>]) {
         let names = &self.config.label_names;
         // Relaxed: the flag publishes no other data.
-        if !self.has_logged_label_count.swap(true, Ordering::Relaxed) {
+        if values.len() != names.len()
+            && !self.is_rejected
+            && let Some(_busy) = Busy::begin()
+            && !self.has_logged_label_count.swap(true, Ordering::Relaxed)
+        {
             let message = format!(
                 "the family {:?} has the labels {names:?}, but a lookup gave the values \
                  {values:?}; its updates go to the series overflow=\"true\"; give one value for \

@@ -104,7 +104,7 @@ impl DynamicFamily {
 
     /// Calls `f` with the label values of the member that has `labels`. Returns `None` if no member
     /// of this family can have them.
-    pub(in crate::registry) fn with_values_of<T>(
+    fn with_values_of<T>(
         &self,
         labels: SeriesLabels<'_>,
         f: impl FnOnce(&[Packed<'_>]) -> T,

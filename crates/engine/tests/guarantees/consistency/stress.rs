@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
-use tachometer::{Counter, Engine, Family, Gauge, Histogram, Registry, Snapshot, Value, group};
+use tachometer::{Counter, Engine, FamilyOf, Gauge, Histogram, Registry, Snapshot, Value, group};
 use tachometer_engine::runtime::EngineExt as _;
 use tachometer_engine::runtime::Subscriber;
 use test_support::causality::SetOnDrop;
@@ -75,7 +75,7 @@ impl Workload {
             group.record(&self.sizes, size);
         }
         match random.below(3) {
-            0 => group.set(&self.batches, totals.steps as f64),
+            0 => self.batches.set(totals.steps as f64),
             1 => self.batches.set(totals.steps as f64),
             _ => self.batches.add(1.0),
         }
@@ -158,7 +158,7 @@ fn every_snapshot_is_consistent_under_churn() {
             (0..many_threads()).map(|number| Workload::new(&registry, number)).collect();
         let interval = Duration::from_millis(1);
         let metric = registry.metric("requests_total", "Requests.").expire_after(interval);
-        let requests: Family<Counter, 1> = metric.family(["client"]).unwrap();
+        let requests: FamilyOf<Counter, [String; 1]> = metric.keys(["client"]).family_of().unwrap();
         let engine = Engine::builder().registry(&registry).interval(interval).start().unwrap();
         let state =
             CheckerState { workloads: vec![(0, 0); workloads.len()], ..CheckerState::default() };

@@ -4,8 +4,8 @@ use super::Outcome::{SendFails, Sent, Skipped};
 use super::Timeline;
 use std::time::Duration;
 use tachometer::{
-    Buckets, Counter, Family, FloatCounter, FloatFamily, FloatHistogram, Gauge, Histogram,
-    MetricBuilder, Registry, StateSet, SummarySettings, Unit, UpDownCounter, labels,
+    Buckets, Counter, FamilyOf, FloatCounter, FloatHistogram, Gauge, Histogram, MetricBuilder,
+    Registry, StateSet, SummarySettings, Unit, UpDownCounter, labels,
 };
 
 /// How long a series must be idle to expire. It is also the length of the summaries' window.
@@ -87,10 +87,10 @@ pub(super) fn delivery<M: Metrics>(timeline: &mut Timeline) {
 labels! { enum Role("role") { Follower = "follower", Leader = "leader" } }
 
 pub(super) struct Integers {
-    requests: Family<Counter, 1>,
-    in_flight: Family<UpDownCounter, 1>,
-    level: Family<Gauge, 1>,
-    latency: Family<Histogram, 1>,
+    requests: FamilyOf<Counter, [String; 1]>,
+    in_flight: FamilyOf<UpDownCounter, [String; 1]>,
+    level: FamilyOf<Gauge, [String; 1]>,
+    latency: FamilyOf<Histogram, [String; 1]>,
     busy: Counter,
     role: StateSet<Role>,
 }
@@ -105,10 +105,10 @@ impl Metrics for Integers {
         let latency = expiring("latency_seconds", "Latency.").unit(Unit::Nanoseconds);
         let busy = scope.metric("busy_seconds_total", "Busy.").unit(Unit::Nanoseconds);
         Integers {
-            requests: expiring("requests_total", "Requests.").family(["key"]).unwrap(),
-            in_flight: expiring("in_flight", "In flight.").family(["key"]).unwrap(),
-            level: expiring("level", "Level.").family(["key"]).unwrap(),
-            latency: latency.buckets(Buckets::Fixed(&[0.0045])).family(["key"]).unwrap(),
+            requests: expiring("requests_total", "Requests.").keys(["key"]).family_of().unwrap(),
+            in_flight: expiring("in_flight", "In flight.").keys(["key"]).family_of().unwrap(),
+            level: expiring("level", "Level.").keys(["key"]).family_of().unwrap(),
+            latency: latency.buckets(Buckets::Fixed(&[0.0045])).keys(["key"]).family_of().unwrap(),
             busy: busy.counter().unwrap(),
             role: scope.state_set("role", "Role.").unwrap(),
         }
@@ -138,8 +138,8 @@ pub(super) struct Floats {
     /// Always a whole number.
     orders: FloatCounter,
     /// Whole in the first interval, and fractional later.
-    spent: FloatFamily<FloatCounter>,
-    wait: FloatFamily<FloatHistogram>,
+    spent: FamilyOf<FloatCounter, Vec<String>>,
+    wait: FamilyOf<FloatHistogram, Vec<String>>,
     /// Has a negative bound and negative values.
     score: FloatHistogram,
 }
@@ -149,8 +149,16 @@ impl Metrics for Floats {
         let wait = scope.metric("wait_seconds", "Wait.");
         Floats {
             orders: scope.metric("orders_total", "Orders.").float_counter().unwrap(),
-            spent: scope.metric("spent_total", "Spent.").float_counter_family(&["key"]).unwrap(),
-            wait: wait.float_histogram_family(&["key"], &[0.25, 1.0]).unwrap(),
+            spent: scope
+                .metric("spent_total", "Spent.")
+                .keys(["key"])
+                .family_of::<FloatCounter, Vec<String>>()
+                .unwrap(),
+            wait: wait
+                .buckets(Buckets::computed(&[0.25, 1.0]))
+                .keys(["key"])
+                .family_of::<FloatHistogram, Vec<String>>()
+                .unwrap(),
             score: scope.metric("score", "Score.").float_histogram(&[-1.0, 1.0]).unwrap(),
         }
     }

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::time::{Duration, SystemTime};
 use tachometer::RemoteWriteVersion::{self, V1, V2};
 use tachometer::{
-    Family, Histogram, ManualClock, ProtobufEncoder, Registry, RemoteWriteAnswer,
+    FamilyOf, Histogram, ManualClock, ProtobufEncoder, Registry, RemoteWriteAnswer,
     RemoteWriteEncoder, Unit,
 };
 use test_support::http::client::Client;
@@ -71,9 +71,10 @@ fn prometheus_accepts_native_histograms_and_staleness_markers() {
     let address = prometheus.address();
     let (registry, clock) = (registry(), clock_in_the_past(60 * SECOND));
     let idle = registry.metric("idle", "Idle.").expire_after(10 * SECOND);
-    let idle: Family<Histogram, 1> = idle.family(["key"]).unwrap();
+    let idle: FamilyOf<Histogram, [String; 1]> = idle.keys(["key"]).family_of().unwrap();
     let idle_total = registry.metric("idle_total", "Idle.").expire_after(10 * SECOND);
-    let idle_total: Family<tachometer::Counter, 1> = idle_total.family(["key"]).unwrap();
+    let idle_total: FamilyOf<tachometer::Counter, [String; 1]> =
+        idle_total.keys(["key"]).family_of().unwrap();
     idle.at(["x"]).record(7);
     idle_total.at(["x"]).inc();
     let engine = manual_engine_with_clock(&registry, &clock);

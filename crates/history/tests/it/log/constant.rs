@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use tachometer::history::HistoryBuilder;
 use tachometer::query::{Answer, Query, Settings};
-use tachometer::{Counter, Family, Gauge, Histogram, History, ManualClock, Registry, Value};
+use tachometer::{Counter, FamilyOf, Gauge, Histogram, History, ManualClock, Registry, Value};
 use test_support::loopback::WAIT_TIMEOUT;
 use test_support::manual_engine_with_clock;
 use test_support::random::Random;
@@ -106,9 +106,12 @@ impl Model {
         let history = builder.clone().start(&engine).unwrap();
         history.loaded(WAIT_TIMEOUT).unwrap();
         let metric = |name: &str| registry.metric(name, "Of a model.");
-        let work: Family<Counter, 1> = metric("work_total").family(["key"]).unwrap();
-        let level: Family<Gauge, 1> = metric("level").family(["key"]).unwrap();
-        let size: Family<Histogram, 1> = metric("size").family(["key"]).unwrap();
+        let work: FamilyOf<Counter, [String; 1]> =
+            metric("work_total").keys(["key"]).family_of().unwrap();
+        let level: FamilyOf<Gauge, [String; 1]> =
+            metric("level").keys(["key"]).family_of().unwrap();
+        let size: FamilyOf<Histogram, [String; 1]> =
+            metric("size").keys(["key"]).family_of().unwrap();
         let clock_gauge = metric("clock").gauge().unwrap();
         let mut is_present = [false; KEYS];
         for second in first..=last {

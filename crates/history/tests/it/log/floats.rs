@@ -7,7 +7,7 @@
 use crate::log::fixture::{START, TempDir, seconds};
 use std::collections::BTreeMap;
 use tachometer::query::{Answer, MatchOp, Matcher, Query, Settings, Source as _, is_stale};
-use tachometer::{History, ManualClock, Registry};
+use tachometer::{Buckets, FloatCounter, FloatHistogram, History, ManualClock, Registry};
 use tachometer_engine::naming::canonical_bound;
 use test_support::manual_engine_with_clock;
 use test_support::random::Random;
@@ -53,8 +53,17 @@ fn run(seed: u64, first: u64, dir: &TempDir, model: &mut Model) -> History {
     let engine = manual_engine_with_clock(&registry, &clock);
     let history = builder(seed, dir).start(&engine).unwrap();
     let bounds = BOUNDS[seed as usize % 3];
-    let sizes = registry.metric("size", "Sizes.").float_histogram_family(&["a"], bounds).unwrap();
-    let work = registry.metric("work_total", "Work.").float_counter_family(&["a"]).unwrap();
+    let sizes = registry
+        .metric("size", "Sizes.")
+        .buckets(Buckets::computed(bounds))
+        .keys(["a"])
+        .family_of::<FloatHistogram, Vec<String>>()
+        .unwrap();
+    let work = registry
+        .metric("work_total", "Work.")
+        .keys(["a"])
+        .family_of::<FloatCounter, Vec<String>>()
+        .unwrap();
     let (mut row, mut is_unusual) = (None::<Row>, false);
     for second in first + 1..=first + 520 {
         is_unusual ^= random.below(if is_unusual { 5 } else { 80 }) == 0;

@@ -7,8 +7,8 @@ use std::path::Path;
 use std::time::Duration;
 use tachometer::query::{Answer, Labels, Query, Sample, Settings};
 use tachometer::{
-    Counter, Family, Gauge, Histogram, HistogramSnapshot, History, ManualClock, Registry, Snapshot,
-    Value,
+    Counter, FamilyOf, Gauge, Histogram, HistogramSnapshot, History, ManualClock, Registry,
+    Snapshot, Value,
 };
 use test_support::loopback::WAIT_TIMEOUT;
 use test_support::manual_engine_with_clock;
@@ -221,9 +221,12 @@ fn run(directory: &Path, limit: usize, start: u64, random: &mut Random, model: &
     let engine = manual_engine_with_clock(&registry, &clock);
     let history = builder(directory).max_bytes(limit).start(&engine).unwrap();
     history.loaded(WAIT_TIMEOUT).unwrap();
-    let work: Family<Counter, 1> = registry.metric("work_total", "Work.").family(["key"]).unwrap();
-    let level: Family<Gauge, 1> = registry.metric("level", "Level.").family(["key"]).unwrap();
-    let size: Family<Histogram, 1> = registry.metric("size", "Size.").family(["key"]).unwrap();
+    let work: FamilyOf<Counter, [String; 1]> =
+        registry.metric("work_total", "Work.").keys(["key"]).family_of().unwrap();
+    let level: FamilyOf<Gauge, [String; 1]> =
+        registry.metric("level", "Level.").keys(["key"]).family_of().unwrap();
+    let size: FamilyOf<Histogram, [String; 1]> =
+        registry.metric("size", "Size.").keys(["key"]).family_of().unwrap();
     let key = |number: u64| format!("{number:0>40}");
     // Use enough keys that the series of all keys together do not fit in `limit`.
     let (keys, end) = (limit as u64 / 1_200, start + 300);

@@ -5,7 +5,7 @@
 use crate::log::fixture::{Run, START, TempDir, builder, flush, points, seconds, segments};
 use std::collections::BTreeMap;
 use std::time::Duration;
-use tachometer::{Counter, Family, Gauge, Histogram, History, ManualClock, Registry};
+use tachometer::{Counter, FamilyOf, Gauge, Histogram, History, ManualClock, Registry};
 use test_support::loopback::WAIT_TIMEOUT;
 use test_support::manual_engine_with_clock;
 
@@ -262,7 +262,7 @@ fn many_series_are_loaded_as_they_were_recorded() {
     let levels: Vec<Gauge> = (0..150).map(|at| metric("level", at).gauge().unwrap()).collect();
     let sizes: Vec<Histogram> = (0..6).map(|at| metric("size", at).histogram().unwrap()).collect();
     let expiring = registry.metric("work_total", "Test.").expire_after(seconds(5));
-    let work: Family<Counter, 1> = expiring.family(["key"]).unwrap();
+    let work: FamilyOf<Counter, [String; 1]> = expiring.keys(["key"]).family_of().unwrap();
     let builder = || History::builder().directory(folder.log()).tier(seconds(1), seconds(1600));
     let history = builder().start(&engine).unwrap();
     for second in 1..=300 {

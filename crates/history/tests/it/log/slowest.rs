@@ -29,7 +29,8 @@ impl Writer {
         let metric = |name| scope.metric(name, "Writes.").unit(Unit::Nanoseconds);
         let stages: EnumFamily<Counter, Stage> =
             metric("stage_seconds_total").enum_family().unwrap();
-        let writes = Stages::new(&metric("write_seconds").histogram().unwrap(), &stages).unwrap();
+        let writes =
+            Stages::with_timing(&metric("write_seconds").timing().unwrap(), &stages).unwrap();
         Writer {
             engine: manual_engine_with_clock(&registry, &clock),
             clock,

@@ -4,7 +4,7 @@
 use crate::log::fixture::{START, TempDir, seconds, segments};
 use std::path::Path;
 use tachometer::query::{Answer, Query, Settings, Source as _};
-use tachometer::{History, ManualClock, Registry, SummarySettings};
+use tachometer::{FloatCounter, History, ManualClock, Registry, SummarySettings};
 use test_support::manual_engine_with_clock;
 
 /// A history directory in version 1 of the format. It has the seconds 1 to 40 that
@@ -33,7 +33,8 @@ fn run_next_version(dir: &TempDir) -> History {
     let metric = |name| registry.metric(name, "Help.");
     let orders = metric("orders_total").float_counter().unwrap();
     let busy = metric("busy_seconds_total").float_counter().unwrap();
-    let spent = metric("spent_total").float_counter_family(&["shop"]).unwrap();
+    let spent =
+        metric("spent_total").keys(["shop"]).family_of::<FloatCounter, Vec<String>>().unwrap();
     let waits = metric("wait_seconds").float_histogram(&[0.25, 1.5]).unwrap();
     let scores = metric("score").float_histogram(&[-0.875, 0.5]).unwrap();
     let pauses = registry.summary("pause_seconds", "Help.", SummarySettings::new()).unwrap();

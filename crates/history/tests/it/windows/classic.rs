@@ -24,7 +24,7 @@ fn single_value(history: &History, query: &str, seconds: u64) -> Option<f64> {
 fn classic_histogram_series_match_the_scrape_response() {
     let registry = Registry::new();
     let waits = registry.metric("wait_seconds", "Waits.").unit(Unit::Nanoseconds);
-    let waits = waits.family::<Histogram, 1>(["peer"]).unwrap();
+    let waits = waits.keys(["peer"]).family_of::<Histogram, [String; 1]>().unwrap();
     let sizes = registry.metric("size", "Sizes.").buckets(Buckets::Fixed(&[0.0, 5.0, 4096.0]));
     let sizes = sizes.histogram().unwrap();
     let clock = ManualClock::at(Duration::from_secs(START));

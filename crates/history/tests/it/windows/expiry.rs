@@ -16,8 +16,8 @@ fn expired_series_are_marked_and_restart_from_zero() {
     let engine = manual_engine_with_clock(&registry, &clock);
     let expiring =
         |name: &str| registry.metric(name, "By key.").expire_after(Duration::from_secs(3));
-    let levels = expiring("level").family::<Gauge, 1>(["key"]).unwrap();
-    let counts = expiring("work_total").family::<Counter, 1>(["key"]).unwrap();
+    let levels = expiring("level").keys(["key"]).family_of::<Gauge, [String; 1]>().unwrap();
+    let counts = expiring("work_total").keys(["key"]).family_of::<Counter, [String; 1]>().unwrap();
     let builder = History::builder().tier(Duration::from_secs(1), Duration::from_secs(60));
     let history =
         builder.tier(Duration::from_secs(30), Duration::from_secs(3600)).start(&engine).unwrap();

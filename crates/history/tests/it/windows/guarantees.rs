@@ -273,7 +273,7 @@ mod queried {
     fn series_that_ended_are_stale() {
         let fixture = fixture();
         let metric = fixture.registry.metric("work_total", "Work.").expire_after(seconds(5));
-        let work = metric.family::<Counter, 1>(["key"]).unwrap();
+        let work = metric.keys(["key"]).family_of::<Counter, [String; 1]>().unwrap();
         let history = History::builder().start(&fixture.engine).unwrap();
         work.at(["a"]).add(3);
         for _ in 0..60 {

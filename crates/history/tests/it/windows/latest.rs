@@ -56,9 +56,12 @@ fn the_latest_values_match_the_stored_samples() {
     let (registry, clock) = (Registry::new(), ManualClock::at(start));
     let engine = manual_engine_with_clock(&registry, &clock);
     let metric = |name: &str| registry.metric(name, "Of it.").expire_after(Duration::from_secs(4));
-    let work =
-        metric("work_seconds_total").unit(Unit::Nanoseconds).family::<Counter, 1>(["key"]).unwrap();
-    let levels = metric("level").family::<Gauge, 1>(["key"]).unwrap();
+    let work = metric("work_seconds_total")
+        .unit(Unit::Nanoseconds)
+        .keys(["key"])
+        .family_of::<Counter, [String; 1]>()
+        .unwrap();
+    let levels = metric("level").keys(["key"]).family_of::<Gauge, [String; 1]>().unwrap();
     let balance: UpDownCounter = registry.up_down_counter("balance", "Of it.").unwrap();
     let size = registry.histogram("size", "Of it.").unwrap();
     let history = History::builder().start(&engine).unwrap();

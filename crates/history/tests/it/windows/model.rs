@@ -11,7 +11,7 @@ use std::time::Duration;
 use tachometer::history::{HistoryBuilder, Window};
 use tachometer::limits::CLOCK_SLEW;
 use tachometer::{
-    Clock, Counter, Engine, Family, Gauge, Histogram, History, ManualClock, Registry,
+    Clock, Counter, Engine, FamilyOf, Gauge, Histogram, History, ManualClock, Registry,
 };
 use test_support::manual_engine_with_clock;
 use test_support::random::Random;
@@ -84,9 +84,9 @@ struct Process {
     history: History,
     engine: Engine,
     plain: Counter,
-    keyed: Family<Counter, 1>,
+    keyed: FamilyOf<Counter, [String; 1]>,
     size: Histogram,
-    keyed_size: Family<Histogram, 1>,
+    keyed_size: FamilyOf<Histogram, [String; 1]>,
     level: Gauge,
 }
 
@@ -108,9 +108,9 @@ impl Process {
         Process {
             history: settings.clone().start(&engine).unwrap(),
             plain: registry.counter("plain_total", "Of a model.").unwrap(),
-            keyed: metric("keyed_total").family(["key"]).unwrap(),
+            keyed: metric("keyed_total").keys(["key"]).family_of().unwrap(),
             size: registry.histogram("size", "Of a model.").unwrap(),
-            keyed_size: metric("keyed_size").family(["key"]).unwrap(),
+            keyed_size: metric("keyed_size").keys(["key"]).family_of().unwrap(),
             level: registry.gauge("level", "Of a model.").unwrap(),
             engine,
         }

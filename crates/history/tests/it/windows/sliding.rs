@@ -41,7 +41,7 @@ fn a_window_slides_across_tiers_and_restarts() {
     let clock = ManualClock::at(seconds(start));
     let engine = manual_engine_with_clock(&registry, &clock);
     let sizes = registry.metric("sizes", "Sizes.").expire_after(seconds(5));
-    let sizes = sizes.family::<Histogram, 1>(["key"]).unwrap();
+    let sizes = sizes.keys(["key"]).family_of::<Histogram, [String; 1]>().unwrap();
     let builder = History::builder().tier(seconds(1), seconds(60)).tier(seconds(2), seconds(3_600));
     let [sliding, fresh] = [(); 2].map(|()| builder.clone().start(&engine).unwrap());
     // The finest tier has this range only while it still retains a closed block.

@@ -3,7 +3,9 @@
 
 use std::time::Duration;
 use tachometer::query::{Answer, Query, Settings};
-use tachometer::{Clock as _, Counter, Engine, Histogram, History, ManualClock, Registry};
+use tachometer::{
+    Clock as _, Counter, Engine, FloatHistogram, Histogram, History, ManualClock, Registry,
+};
 use tachometer_engine::external::{
     Collected, CollectedFamily, CollectedValue, ExternalValue, Origin, SeriesKey, Table,
 };
@@ -56,7 +58,11 @@ impl Fixture {
 #[test]
 fn a_first_increment_counts_until_it_leaves_the_window() {
     let fixture = Fixture::new();
-    let errors = fixture.registry.metric("errors_total", "Errors.").family::<Counter, 1>(["kind"]);
+    let errors = fixture
+        .registry
+        .metric("errors_total", "Errors.")
+        .keys(["kind"])
+        .family_of::<Counter, [String; 1]>();
     let (errors, history) = (errors.unwrap(), fixture.start_history());
     fixture.run(100);
     errors.at(["io"]).add(3);
@@ -89,7 +95,12 @@ fn increments_before_the_first_snapshot_count() {
 #[test]
 fn a_new_histogram_counts_from_zero_in_its_native_and_classic_forms() {
     let fixture = Fixture::new();
-    let sizes = fixture.registry.metric("size", "Sizes.").family::<Histogram, 1>(["kind"]).unwrap();
+    let sizes = fixture
+        .registry
+        .metric("size", "Sizes.")
+        .keys(["kind"])
+        .family_of::<Histogram, [String; 1]>()
+        .unwrap();
     let history = fixture.start_history();
     fixture.run(5);
     for size in [10, 30] {
@@ -110,7 +121,7 @@ fn a_series_that_returns_with_a_larger_value_counts_in_full() {
     let fixture = Fixture::new();
     let errors =
         fixture.registry.metric("errors_total", "Errors.").expire_after(Duration::from_secs(3));
-    let errors = errors.family::<Counter, 1>(["kind"]).unwrap();
+    let errors = errors.keys(["kind"]).family_of::<Counter, [String; 1]>().unwrap();
     let history = fixture.start_history();
     fixture.run(2);
     errors.at(["io"]).add(2);
@@ -148,8 +159,12 @@ fn a_collected_counter_counts_from_zero() {
 #[test]
 fn a_float_histogram_counts_from_zero() {
     let fixture = Fixture::new();
-    let sizes =
-        fixture.registry.metric("size", "Sizes.").float_histogram_family(&["kind"], &[1.0, 5.0]);
+    let sizes = fixture
+        .registry
+        .metric("size", "Sizes.")
+        .buckets(Buckets::computed(&[1.0, 5.0]))
+        .keys(["kind"])
+        .family_of::<FloatHistogram, Vec<String>>();
     let (sizes, history) = (sizes.unwrap(), fixture.start_history());
     fixture.run(5);
     for size in [0.5, 3.0] {

@@ -12,7 +12,7 @@ use tachometer::query::{
     Answer, Context, Language, Matcher, Query, QueryError, Series, Settings, Source,
 };
 use tachometer::rules::{RuleFile, RuleManager, RuleSettings};
-use tachometer::{Gauge, History, Registry, Unit};
+use tachometer::{Buckets, FloatHistogram, Gauge, History, Registry, Unit};
 use tachometer_query::bound::{Bindings, Inputs, SeriesKey};
 use test_support::random::Random;
 
@@ -82,7 +82,10 @@ fn functions_of_series_that_go_idle_and_wake_match_the_general_evaluator() {
                     metric("jobs_total").counter().unwrap().add(random.below(3));
                     let wait = metric("wait_seconds").unit(Unit::Nanoseconds).histogram();
                     wait.unwrap().record(random.magnitude(20));
-                    let explicit = metric("explicit").float_histogram_family(&["b"], &[1.0, 2.0]);
+                    let explicit = metric("explicit")
+                        .buckets(Buckets::computed(&[1.0, 2.0]))
+                        .keys(["b"])
+                        .family_of::<FloatHistogram, Vec<String>>();
                     explicit.unwrap().at(&["x"]).record(random.below(3) as f64);
                 } else if random.below(400) == 0 {
                     scope.unregister();
@@ -251,7 +254,7 @@ impl Group {
             let append_ns = random.below(1_000_000) + when(SlowDisk, 4e8) as u64;
             raft.log_append_duration.record(append_ns);
             raft.commit_latency.record(append_ns + 1_000);
-            operations.write_duration.record(append_ns + 2_000);
+            operations.write_duration.record(Duration::from_nanos(append_ns + 2_000));
             condition.slowest_write_stages.at(WriteStage::LogWrite).add(append_ns);
             peers[1].requests(Rpc::AppendEntries).ok.inc();
             if *activity == FailingRequests {

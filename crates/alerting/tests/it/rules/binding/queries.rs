@@ -134,8 +134,8 @@ fn limits_apply_to_bound_queries() {
 fn selections_of_several_batches_match_the_general_evaluator() {
     let mut fixture = Fixture::new(2);
     let metric = |name: &str| fixture.registry.metric(name, "Test.");
-    let jobs = metric("jobs_total").family::<Counter, 1>(["a"]).unwrap();
-    let wait = metric("wait").family::<Histogram, 1>(["a"]).unwrap();
+    let jobs = metric("jobs_total").keys(["a"]).family_of::<Counter, [String; 1]>().unwrap();
+    let wait = metric("wait").keys(["a"]).family_of::<Histogram, [String; 1]>().unwrap();
     let mut queries =
         ["jobs_total", "rate(jobs_total[5s])", "histogram_quantile(0.99, rate(wait[5s]))"]
             .map(with_bindings);

@@ -9,7 +9,7 @@ use tachometer::rules::AlertState;
 /// Records one write of the leader, with its milliseconds in each stage.
 pub(super) fn write(leader: &Node, stages: &[(WriteStage, u64)]) {
     let total: u64 = stages.iter().map(|(_, millis)| millis * MS).sum();
-    leader.operations.write_duration.record(total);
+    leader.operations.write_duration.record(Duration::from_nanos(total));
     leader.raft.entries_committed.inc();
     leader.raft.proposals.at(Outcome::Ok).inc();
     for (stage, millis) in stages {
@@ -109,7 +109,7 @@ fn one_cut_link_is_not_a_node_that_is_cut_off() {
         let peer = fleet.nodes[2].raft.peer("2");
         fleet.run(12, [true, false], |nodes| {
             nodes[2].condition.quorum_absent.set(10.0);
-            peer.requests(Rpc::Vote).ok.add(reaches_node_2.into());
+            peer.requests(Rpc::Vote).ok.add(u8::from(reaches_node_2));
         });
         assert_eq!(fleet.diagnoses(), [expected]);
     }

@@ -1,6 +1,7 @@
 //! Loops that have stopped, or that append and apply in one turn.
 
 use super::{Fleet, MS, Node};
+use std::time::Duration;
 use tachometer::catalogue::raft::WriteStage;
 
 const UNDECIDED: &str = "does not show whether its disk or its state machine is slow";
@@ -98,7 +99,7 @@ fn rare_slow_turns_of_the_leader_explain_its_slow_writes_in_any_stage() {
         let fleet = Fleet::new(3);
         for _ in 0..6 {
             turn(&fleet.nodes[0], 300);
-            fleet.nodes[0].operations.write_duration.record(300 * MS);
+            fleet.nodes[0].operations.write_duration.record(Duration::from_millis(300));
             fleet.nodes[0].condition.slowest_write_stages.at(stage).add(300 * MS);
             fleet.run(5, [true; 2], |_| {});
         }

@@ -2,6 +2,7 @@
 
 use super::causes::{lose_requests, write};
 use super::{Fleet, MS};
+use std::time::Duration;
 use tachometer::catalogue::raft::{Outcome, WriteStage};
 
 #[test]
@@ -20,7 +21,7 @@ fn writes_that_queue_behind_a_stall_are_no_overload() {
                 durations.record(longest * MS);
             }
             raft.commit_latency.record(MS);
-            nodes[0].operations.write_duration.record_n(MS, fast);
+            nodes[0].operations.write_duration.record_n(Duration::from_millis(1), fast);
             (0..10).for_each(|_| write(&nodes[0], &[(WriteStage::Waiting, 300)]));
         });
         assert_eq!(fleet.diagnoses(), [expected]);

@@ -84,7 +84,7 @@ fn stalls_that_move_with_the_lead_are_never_healthy() {
     let fleet = Fleet::new(3);
     // One write in 50 is late, so that only the 99th percentile shows it.
     let stall = |leader: &super::Node| {
-        leader.operations.write_duration.record_n(MS, 49);
+        leader.operations.write_duration.record_n(Duration::from_millis(1), 49);
         leader.raft.log_append_duration.record_n(MS, 200);
         leader.raft.log_append_duration.record(300 * MS);
         super::causes::write(leader, &[(WriteStage::LogWrite, 300)]);
@@ -111,7 +111,8 @@ fn stalls_that_move_with_the_lead_are_never_healthy() {
     let later = run(12, &stall);
     assert!(later.doubts.concat().contains("change of leader"), "{later:?}");
     assert_eq!(faults(&run(4, &stall)), ["2 disk"]);
-    let mended = run(16, &|leader| leader.operations.write_duration.record(MS));
+    let mended =
+        run(16, &|leader| leader.operations.write_duration.record(Duration::from_millis(1)));
     assert_eq!((mended.faults.len(), mended.doubts), (0, vec![]));
 }
 

@@ -79,8 +79,8 @@ fn a_series_that_a_family_adopts_during_a_build_stays_in_the_layout() {
     let registry = Registry::new();
     registry.bind(&counter("a_total"), &[id(0), id(1)]).unwrap();
     let mut reader = Reader::new(&registry.inner, Duration::ZERO);
-    let family: crate::Family<crate::Counter, 1> =
-        registry.metric("a_total", "Counted.").family(["id"]).unwrap();
+    let family: crate::FamilyOf<crate::Counter, [String; 1]> =
+        registry.metric("a_total", "Counted.").keys(["id"]).family_of().unwrap();
     // The family adopts the existing series with these labels instead of creating another.
     family.at(["00001"]).inc();
     while reader.step() {}

@@ -1,7 +1,7 @@
 //! Tests that a layout which is derived from edits matches one that is built from scratch.
 
 use super::*;
-use crate::{Counter, Engine, Family, Gauge, Kind, ManualClock, Registry, Snapshot};
+use crate::{Counter, Engine, FamilyOf, Gauge, Kind, ManualClock, Registry, Snapshot};
 use proptest::prelude::*;
 use tachometer_model::layout::Identity;
 use tachometer_model::snapshot::SnapshotExt as _;
@@ -13,14 +13,20 @@ crate::labels! { enum Role("role") { Leader = "leader", Follower = "follower" } 
 fn apply_operation(registry: &Registry, operation: u8, group: u8, host: u8) {
     let host = ["", "", "", "a", "z"][usize::from(host)];
     let scope = registry.scope([("group", &*group.to_string()), ("host", host)]).unwrap();
-    let sent = || scope.metric("sent_total", "Sent.").family::<Counter, 1>(["peer"]).unwrap();
+    let sent = || {
+        scope
+            .metric("sent_total", "Sent.")
+            .keys(["peer"])
+            .family_of::<Counter, [String; 1]>()
+            .unwrap()
+    };
     match operation {
         0 => scope.counter("a_total", "Counted.").unwrap().add(1 + u64::from(group)),
         1 => scope.histogram("size", "Sizes.").unwrap().record(group.into()),
         2 => scope.state_set("role", "Role.").unwrap().set(Role::Follower),
         3 => drop(scope.metric("level", "Level.").enum_family::<Gauge, Role>().unwrap()),
         4 => sent().at(["x"]).inc(),
-        5 => Family::clear(&sent()),
+        5 => FamilyOf::clear(&sent()),
         _ => scope.unregister(),
     }
 }
