@@ -1,12 +1,13 @@
-//! Checks the README and the pages under docs/. The tutorial's program must run, snippets marked
-//! `rust,ignore` must come from code that is compiled, no example may hide a line, links must
-//! resolve, and the benchmark chart must match the raw results. Also checks the rule of
-//! CONTRIBUTING.md that keeps unit tests from being skipped.
+//! Checks the README and the pages under docs/. Each Rust example must be compiled, the tutorial's
+//! program must run, no example may hide a line, links must resolve, and the benchmark chart must
+//! match the raw results. Also checks the rule of CONTRIBUTING.md that keeps unit tests from being
+//! skipped.
 
+#[cfg(all(feature = "openraft-0-10", feature = "raft", feature = "start"))]
+mod snippets;
 #[cfg(all(feature = "derive", feature = "http", feature = "testing"))]
 mod tutorial;
 
-use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 
 fn read(path: impl AsRef<Path>) -> String {
@@ -19,7 +20,7 @@ fn read(path: impl AsRef<Path>) -> String {
 fn rust_blocks(page: &str) -> impl Iterator<Item = (&str, &str)> {
     let blocks = page.split("```").skip(1).step_by(2).filter_map(|block| block.split_once('\n'));
     // rustdoc also takes a block without a language for Rust.
-    blocks.filter(|(language, _)| language.is_empty() || language.starts_with("rust"))
+    blocks.filter(|(language, _)| matches!(*language, "" | "rs") || language.starts_with("rust"))
 }
 
 /// Puts the steps together as a reader does. The result is the module `tutorial`, which runs them.
@@ -113,33 +114,38 @@ fn no_example_hides_a_line() {
     assert!(hidden.is_empty(), "{hidden:#?}");
 }
 
+/// The examples are what users may rely on, so none may be left out of the build. A page is either
+/// a doctest or the tutorial, and the module `snippets` has each block that rustdoc ignores.
 #[test]
-fn ignored_snippets_are_copied_from_examples() {
+fn each_example_is_compiled() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let mut examples: Vec<String> = [
-        "ways_in.rs",
-        "openraft/main.rs",
-        "cluster/src/main.rs",
-        "event_store/routes.rs",
-        "other_libraries.rs",
-        "raft/cluster.rs",
-        "ways_out.rs",
-    ]
-    .map(|name| read(root.join("examples").join(name)))
-    .into();
-    examples.push(read(root.join("src/monitor/start.rs")).replace("///", ""));
-    let example_lines: HashSet<&str> =
-        examples.iter().flat_map(|text| text.lines()).map(str::trim).collect();
-    let mut checked = 0;
+    let doctests = ["src/lib.rs", "crates/adapters/src/lib.rs"].map(|file| read(root.join(file)));
+    let unindented =
+        |code: &str| String::from_iter(code.lines().flat_map(|line| ["\n", line.trim()])) + "\n";
+    let snippets = unindented(&read(root.join("tests/snippets/mod.rs")));
+    let mut count = 0;
     for (page, text) in pages(root) {
-        let snippets = rust_blocks(&text).filter(|(language, _)| *language == "rust,ignore");
-        for line in snippets.flat_map(|(_, code)| code.lines()) {
-            let is_copied = example_lines.contains(line.trim());
-            assert!(is_copied, "no example has this line of {}: {line}", page.display());
-            checked += 1;
+        let name = page.strip_prefix(root).unwrap().display().to_string();
+        let inclusion = format!("../{name}\")]");
+        let mut lines = doctests.iter().flat_map(|source| source.lines());
+        let is_doctest = lines
+            .any(|line| line.starts_with("#[doc = include_str!") && line.ends_with(&inclusion));
+        for (language, code) in rust_blocks(&text) {
+            match language {
+                "" | "rust" | "rust,no_run" => assert!(
+                    is_doctest || name == "docs/tutorial.md",
+                    "{name} has an example: include the page as a doctest in src/lib.rs"
+                ),
+                "rust,ignore" => assert!(
+                    snippets.contains(&unindented(code)),
+                    "tests/snippets/mod.rs lacks this snippet of {name}:\n{code}"
+                ),
+                _ => panic!("{name} has a block in `{language}`, which no test compiles"),
+            }
+            count += 1;
         }
     }
-    assert!(checked > 0, "no snippet was found");
+    assert!(count > 30, "{count} examples");
 }
 
 /// Whoever starts from an example and then adds an adapter would get a conflict of definitions.

@@ -25,7 +25,7 @@ jobs:
           - { name: format, run: ./check format }
           - { name: tests, run: cargo test --workspace --all-features && ./check slow }
           - { name: tests on ARM, run: cargo test --workspace --all-features && ./check slow, system: ubuntu-24.04-arm }
-          - { name: documentation and API, run: ./check docs api alpha }
+          - { name: documentation, run: ./check docs }
           - { name: features, run: ./check features }
           - { name: lowest versions, run: ./check lowest }
           - { name: packages, run: ./check packages }

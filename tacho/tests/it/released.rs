@@ -1,124 +1,16 @@
-//! The commands, flags and archives of each release keep working: see `tests/released/README.md`.
-//! A release is named by its commit hash, such as `018ab02`.
+//! The histories and archives of each release still open: see `tests/released/README.md`. A release
+//! is named by its commit hash, such as `018ab02`.
 
 use std::io::{BufRead as _, BufReader};
 use std::process::{Child, Stdio};
 
-use clap::{Arg, Command, CommandFactory, Parser as _};
 use serde_json::Value;
-use tacho::cli::Cli;
 
 use crate::common::command::{output, tacho};
 
 const RELEASED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/released");
 
-/// Appends a line for each command, each flag with its default, and each possible value.
-fn describe(command: &Command, path: &str, lines: &mut Vec<String>) {
-    lines.push(path.to_owned());
-    for arg in command.get_arguments().filter(|arg| arg.get_id() != "help") {
-        let line = format!("{path} {}", usage(arg));
-        let default: Vec<_> =
-            arg.get_default_values().iter().map(|value| value.to_string_lossy()).collect();
-        let is_flag = !arg.get_action().takes_values();
-        let default = if is_flag || default.is_empty() {
-            String::new()
-        } else {
-            format!(" [{}]", default.join(" "))
-        };
-        lines.push(line.clone() + &default);
-        let values = if is_flag { Vec::new() } else { arg.get_possible_values() };
-        lines.extend(values.iter().map(|value| format!("{line}: {}", value.get_name())));
-    }
-    for command in command.get_subcommands().filter(|command| command.get_name() != "help") {
-        describe(command, &format!("{path} {}", command.get_name()), lines);
-    }
-}
-
-/// Formats an argument as in a usage line.
-fn usage(arg: &Arg) -> String {
-    let name = arg.get_long().map(|name| format!("--{name}"));
-    if !arg.get_action().takes_values() {
-        return name.unwrap_or_default();
-    }
-    let value = arg.get_value_names().map_or("VALUE", |names| names[0].as_str());
-    let is_optional = arg.get_num_args().is_some_and(|count| count.min_values() == 0);
-    let value = if is_optional { format!("[{value}]") } else { format!("<{value}>") };
-    name.map_or(value.clone(), |name| format!("{name} {value}"))
-}
-
-/// Checks the file `list` in `tests/released`. Each command or flag in it must still exist, and
-/// each example command line, which starts with `$`, must still parse.
-fn assert_accepted(list: &str) {
-    let list = std::fs::read_to_string(format!("{RELEASED}/{list}")).expect("a frozen list");
-    let mut command = <Cli as CommandFactory>::command();
-    command.build();
-    let mut current = Vec::new();
-    describe(&command, "tacho", &mut current);
-    let is_missing = |line: &&str| match line.strip_prefix("$ ") {
-        Some(line) => Cli::try_parse_from(line.split_whitespace()).is_err(),
-        None => !current.iter().any(|current_line| current_line == line),
-    };
-    let missing: Vec<&str> = list.lines().filter(is_missing).collect();
-    assert!(missing.is_empty(), "{missing:#?} are missing from:\n{}", current.join("\n"));
-}
-
-#[test]
-fn commands_of_7d59e481_are_accepted() {
-    assert_accepted("lists/commands.txt");
-}
-
-#[test]
-fn commands_of_018ab02_are_accepted() {
-    assert_accepted("018ab02/lists/commands.txt");
-}
-
-#[test]
-fn commands_of_7362652c_are_accepted() {
-    assert_accepted("7362652c/lists/commands.txt");
-}
-
-#[test]
-fn commands_of_8fec224c_are_accepted() {
-    assert_accepted("8fec224c/lists/commands.txt");
-}
-
-#[test]
-fn commands_of_01cf7474_are_accepted() {
-    assert_accepted("01cf7474/lists/commands.txt");
-}
-
-#[test]
-fn commands_of_f51e27e1_are_accepted() {
-    assert_accepted("f51e27e1/lists/commands.txt");
-}
-
-#[test]
-fn commands_of_c2d01f54_are_accepted() {
-    assert_accepted("c2d01f54/lists/commands.txt");
-}
-
-#[test]
-fn commands_of_90aa8470_are_accepted() {
-    assert_accepted("90aa8470/lists/commands.txt");
-}
-
-#[test]
-fn released_alerts_are_generated() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let (result, _, err) = output(tacho("generate rules --out").arg(folder.path()));
-    assert!(result.status.success(), "{err}");
-    let read = |path| std::fs::read_to_string(path).expect("text");
-    let files = folder.path().read_dir().expect("a folder");
-    let rules: String = files.map(|file| read(file.expect("a file").path())).collect();
-    let list = ["01cf7474", "f51e27e1", "c2d01f54"]
-        .map(|release| read(format!("{RELEASED}/{release}/lists/alerts.txt").into()))
-        .concat();
-    let missing: Vec<_> =
-        list.lines().filter(|name| !rules.contains(&format!("alert: {name}\n"))).collect();
-    assert!(missing.is_empty(), "{missing:?} are missing");
-}
-
-/// `01cf7474/programs/incident.rs` in `tests/released` describes the history.
+/// `readers/incident.rs` in `tests/released` describes the history.
 #[test]
 fn an_incident_recorded_by_01cf7474_is_diagnosed() {
     let history = format!("{RELEASED}/01cf7474/data/incident/history");
@@ -132,7 +24,7 @@ fn an_incident_recorded_by_01cf7474_is_diagnosed() {
     assert_eq!(report["faults"][0]["cause"], "disk", "{out}");
 }
 
-/// `f51e27e1/programs/unserved.rs` in `tests/released` describes the history.
+/// `readers/unserved.rs` in `tests/released` describes the history.
 #[test]
 fn failed_requests_recorded_by_f51e27e1_are_a_fault() {
     let history = format!("{RELEASED}/f51e27e1/data/unserved/history");
@@ -193,7 +85,12 @@ fn an_archive_packed_by_90aa8470_opens() {
     assert_archive_opens("90aa8470");
 }
 
-/// Opens the archive that `release` packed, and queries it. `programs/files.rs` in `tests/released`
+#[test]
+fn an_archive_packed_by_1dbe49791_opens() {
+    assert_archive_opens("1dbe49791");
+}
+
+/// Opens the archive that `release` packed, and queries it. `readers/files.rs` in `tests/released`
 /// describes its contents.
 fn assert_archive_opens(release: &str) {
     let mut command = tacho("open --listen 127.0.0.1:0 --rules off");

@@ -4,6 +4,7 @@
 //! `real14`.
 
 mod api;
+mod both_versions;
 mod differential;
 mod engine;
 mod exemplars;

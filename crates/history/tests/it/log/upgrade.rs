@@ -8,7 +8,7 @@ use tachometer::{History, ManualClock, Registry, SummarySettings};
 use test_support::manual_engine_with_clock;
 
 /// A history directory in version 1 of the format. It has the seconds 1 to 40 that
-/// `tests/released/7362652c/programs/kinds.rs` recorded.
+/// `tests/released/readers/kinds.rs` recorded.
 const RELEASED: &str = "../../tests/released/7362652c/data/kinds/history";
 
 /// Evaluates a query `second` seconds after [`START`], and returns the value of each series.

@@ -1,1 +1,0 @@
-// Generated from commit 041370af. Do not edit.

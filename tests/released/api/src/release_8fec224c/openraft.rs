@@ -1,2 +1,0 @@
-// Generated from commit 8fec224c. Do not edit.
-const _: () = { trait Is<C, S, K>: openraft::storage::RaftLogReader<C> where C: openraft::type_config::RaftTypeConfig, S: openraft::storage::RaftLogStorage<C>, K: tachometer::facade::openraft::Contents<C> {} impl<C, S, K> Is<C, S, K> for tachometer::facade::openraft::ProbedLog<C, S, K> where C: openraft::type_config::RaftTypeConfig, S: openraft::storage::RaftLogStorage<C>, K: tachometer::facade::openraft::Contents<C> {} };

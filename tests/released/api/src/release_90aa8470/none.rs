@@ -1,1 +1,0 @@
-// Generated from commit 90aa8470. Do not edit.

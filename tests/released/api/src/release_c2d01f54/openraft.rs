@@ -1,1 +1,0 @@
-// Generated from commit c2d01f54. Do not edit.

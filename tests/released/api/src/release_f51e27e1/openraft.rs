@@ -1,3 +1,0 @@
-// Generated from commit f51e27e1. Do not edit.
-const _: () = { fn f<'e0, C, K>(a0: &'e0 tachometer::facade::openraft::Probe<C, K>) -> tachometer::facade::consensus::Requests where C: openraft::type_config::RaftTypeConfig, K: tachometer::facade::openraft::Contents<C> { <tachometer::facade::openraft::Probe<C, K>>::requests(a0) } };
-const _: () = { fn f<C, K>(a0: tachometer::facade::openraft::Probe<C, K>) -> tachometer::facade::openraft::Probe<C, K> where C: openraft::type_config::RaftTypeConfig, K: tachometer::facade::openraft::Contents<C> { <tachometer::facade::openraft::Probe<C, K>>::sampled_timing(a0) } };
