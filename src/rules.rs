@@ -77,9 +77,6 @@
 //!
 //! [`Source`]: crate::query::Source
 
-#[allow(deprecated, reason = "the warning is for its users")]
-#[doc(inline)]
-pub use tachometer_alerting::built_in::RAFT_RULES;
 #[doc(inline)]
 pub use tachometer_alerting::causes::{Cause, causes, causes_by_state};
 #[doc(inline)]

@@ -51,9 +51,7 @@ fn all_rules() -> Vec<(String, String)> {
         files.push(config.rules().expect("valid thresholds"));
     }
 
-    #[allow(deprecated, reason = "it is still shipped")]
-    let mut texts = vec![tachometer::rules::RAFT_RULES.to_owned()];
-    texts.push(include_str!("../../src/mapping/etcd.yml").to_owned());
+    let mut texts = vec![include_str!("../../src/mapping/etcd.yml").to_owned()];
     for flags in ["--bundle raft", MORE_NODE_LABELS, MORE_CLUSTER_LABELS] {
         for command in ["rules", "prometheus"] {
             texts.extend(generated(&format!("{command} --interval 25s {flags}")));

@@ -1,6 +1,6 @@
 //! Makes the rules of bundles, and adapts them to the operator's settings: to the latency that clients
-//! expect, to the roles of labels, and to the operator's own rules. Apart from `RAFT_RULES`, this module is
-//! only for the other tachometer crates.
+//! expect, to the roles of labels, and to the operator's own rules. This module is only
+//! for the other tachometer crates.
 
 mod bundle;
 mod portable;
@@ -20,14 +20,6 @@ use tachometer_query::syntax::{Inspect, Node, Op};
 
 pub use portable::make_portable;
 pub use tachometer_catalogue::unbundled::roster::Scraper;
-
-/// A rule file with alerts for a Raft node that records `catalogue::raft`.
-///
-/// It covers a missing leader, leader flapping, follower lag, commit latency, stalled commits, RPC
-/// errors and stale data. These are the alerts of tachometer's first release. To include newer
-/// alerts, such as the alert for a silent follower, build the file with [`RuleFile::of_bundles`].
-#[deprecated(since = "0.1.4", note = "lacks the newer alerts; use `RuleFile::of_bundles`")]
-pub const RAFT_RULES: &str = include_str!("raft.yml");
 
 /// Returns the limit of `alert` in seconds, if it follows from the expected `latency`.
 fn limit(alert: &str, latency: f64) -> Option<f64> {

@@ -2,7 +2,6 @@
 //! regenerates them.
 
 use std::path::Path;
-use tachometer::catalogue::raft::RaftMetrics;
 use tachometer::declare::Bundle;
 use tachometer::rules::RuleFile;
 
@@ -18,26 +17,6 @@ fn assert_current(path: &str, generated: &str) {
         committed == generated,
         "{} is out of date; regenerate it by running this test with TACHOMETER_BLESS=1",
         path.display()
-    );
-}
-
-#[test]
-fn the_raft_rule_file_matches_the_bundle() {
-    let file = RuleFile::of_bundles("raft.yml", &[RaftMetrics::declaration()]).unwrap();
-    let header = "# Alerts for a Raft node, generated from the declaration of `tachometer::catalogue::raft`. Evaluate them in the\n\
-                # process with `tachometer::rules`, or in a Prometheus that scrapes the nodes. `RaftDataStale` needs a scrape interval\n\
-                # below 10 s, and `RaftCommitsStalled` one below 15 s. The thresholds suit a cluster at one site whose elections take\n\
-                # less than a second; adapt them to yours.\n";
-    // Applications rely on `raft.yml` having the same alerts as in the first release, so leave out
-    // the alerts that were added to the bundle later.
-    let rules: Vec<String> = file.to_yaml().split("\n  - ").map(str::to_owned).collect();
-    let added_alerts = ["alert: RaftFollowerSilent", "alert: RaftLeaderIsolated"];
-    let is_added = |rule: &&String| added_alerts.iter().any(|alert| rule.starts_with(alert));
-    assert_eq!(rules.iter().filter(is_added).count(), added_alerts.len());
-    let rules: Vec<String> = rules.iter().filter(|rule| !is_added(rule)).cloned().collect();
-    assert_current(
-        "crates/alerting/src/built_in/raft.yml",
-        &format!("{header}{}", rules.join("\n  - ")),
     );
 }
 

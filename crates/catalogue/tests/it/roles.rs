@@ -61,8 +61,7 @@ fn no_other_crate_writes_an_alert() {
     for entry in fs::read_dir(root.join("crates")).unwrap() {
         paths.push(entry.unwrap().path().join("src"));
     }
-    // `raft.yml` is generated from the bundle.
-    let exempt = ["catalogue/src", "built_in/raft.yml", "tests", "tests.rs"];
+    let exempt = ["catalogue/src", "tests", "tests.rs"];
     while let Some(path) = paths.pop() {
         if exempt.iter().any(|end| path.ends_with(end)) {
             continue;

@@ -12,7 +12,7 @@ use crate::browser::{
     check_query_box, pixels_between, save_screenshot, scroll_to, set_theme, wait_for_panels,
     wait_for_state,
 };
-use crate::common::running::{BUILT_IN_RULES, Cluster, election_rule};
+use crate::common::running::{Cluster, election_rule, raft_rules};
 use test_support::loopback::wait_until;
 use test_support::servers::{Server, first_event};
 
@@ -33,7 +33,7 @@ fn prometheus() -> Server {
         write("prometheus.yml", CONFIG);
         write("targets.json", "[]");
         write("rules.yml", &election_rule("4s"));
-        std::fs::copy(BUILT_IN_RULES, folder.join("shipped.yml")).expect("the file is copied");
+        write("shipped.yml", &raft_rules());
         let mut command = Command::new("prometheus");
         command
             .arg(format!("--config.file={}", folder.join("prometheus.yml").display()))

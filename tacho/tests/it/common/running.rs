@@ -4,6 +4,9 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::process::Command;
 
+use tachometer::catalogue::raft::RaftMetrics;
+use tachometer::rules::RuleFile;
+
 use super::process::Process;
 
 /// Returns a rule file whose alert fires for `window`, such as `4s`, after each election.
@@ -26,17 +29,20 @@ groups:
     )
 }
 
-/// The path of the built-in Raft rules.
-pub const BUILT_IN_RULES: &str =
-    concat!(env!("CARGO_MANIFEST_DIR"), "/../crates/alerting/src/built_in/raft.yml");
+/// Returns a rule file with the rules of `RaftMetrics`.
+pub fn raft_rules() -> String {
+    RuleFile::of_bundles("raft.yml", &[RaftMetrics::declaration()]).expect("rules").to_yaml()
+}
 
-/// Writes [`election_rule`] to `folder`, and returns the flags that load only it and [`BUILT_IN_RULES`].
+/// Writes [`raft_rules`] and [`election_rule`] to `folder`, and returns the flags that load only them.
 pub fn rules(folder: &Path, window: &str) -> Vec<String> {
-    let (rules, config) = (folder.join("rules.yml"), folder.join("only-files.toml"));
+    let [raft, rules, config] =
+        ["raft.yml", "rules.yml", "only-files.toml"].map(|name| folder.join(name));
+    std::fs::write(&raft, raft_rules()).expect("the file is written");
     std::fs::write(&rules, election_rule(window)).expect("the file is written");
     std::fs::write(&config, "rules.keep_built_in = false").expect("the file is written");
-    let (rules, config) = (rules.display().to_string(), config.display().to_string());
-    ["--rules", BUILT_IN_RULES, "--rules", &rules, "--config", &config].map(str::to_owned).into()
+    let [raft, rules, config] = [raft, rules, config].map(|path| path.display().to_string());
+    ["--rules", &raft, "--rules", &rules, "--config", &config].map(str::to_owned).into()
 }
 
 /// A `tacho` process that serves a dashboard at `address`. The process receives SIGKILL on drop.

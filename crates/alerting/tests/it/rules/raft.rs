@@ -1,12 +1,10 @@
-//! Tests `RAFT_RULES` on synthetic series with injected faults.
-
-#![allow(deprecated, reason = "released programs use `RAFT_RULES`")]
+//! Tests the rules of `RaftMetrics` on synthetic series with injected faults.
 
 use super::oracle;
 use tachometer::Registry;
 use tachometer::catalogue::raft::{RaftConditionMetrics, RaftMetrics};
 use tachometer::query::{Bucket, Distribution};
-use tachometer::rules::{AlertState, RAFT_RULES, RuleFile, RuleSettings, Rules};
+use tachometer::rules::{AlertState, RuleFile, RuleSettings, Rules};
 use test_support::manual_engine;
 use test_support::promql::memory::MemorySource;
 
@@ -40,6 +38,10 @@ const HEALTHY: Node = Node {
     latency: |_| 0.004,
     is_sampled: |_| true,
 };
+
+fn rule_file() -> RuleFile {
+    RuleFile::of_bundles("raft.yml", &[RaftMetrics::declaration()]).unwrap()
+}
 
 fn series(node: &Node) -> MemorySource {
     let times = || (0..RUN_SECONDS).filter(|t| (node.is_sampled)(*t));
@@ -76,8 +78,7 @@ fn series(node: &Node) -> MemorySource {
 /// The rule, second and new state of each alert that fired or resolved.
 fn incidents(node: &Node) -> Vec<(String, i64, AlertState)> {
     let memory = series(node);
-    let mut rules =
-        Rules::new([RuleFile::parse("raft.yml", RAFT_RULES).unwrap()], RuleSettings::default());
+    let mut rules = Rules::new([rule_file()], RuleSettings::default());
     let mut transitions = Vec::new();
     // Start at second 2, because a rate needs at least two samples.
     for second in 2..RUN_SECONDS {
@@ -193,8 +194,7 @@ fn each_fault_fires_only_its_own_alert_which_then_resolves() {
 
 #[test]
 fn a_node_without_series_is_detected() {
-    let mut rules =
-        Rules::new([RuleFile::parse("raft.yml", RAFT_RULES).unwrap()], RuleSettings::default());
+    let mut rules = Rules::new([rule_file()], RuleSettings::default());
     for second in 0..=10 {
         rules.evaluate(second * 1_000, &MemorySource::default());
     }
@@ -205,7 +205,7 @@ fn a_node_without_series_is_detected() {
 #[test]
 #[ignore = "needs promtool"]
 fn promtool_accepts_the_rules() {
-    assert_eq!(oracle::check(RAFT_RULES), Ok(()));
+    assert_eq!(oracle::check(&rule_file().to_yaml()), Ok(()));
 }
 
 #[test]
@@ -213,11 +213,12 @@ fn the_catalogue_has_every_metric_that_the_rules_read() {
     let registry = Registry::new();
     let raft = RaftMetrics::register(&registry).unwrap();
     let _peer = raft.peer("2");
-    let _condition = RaftConditionMetrics::register(&registry).unwrap();
+    let condition = RaftConditionMetrics::register(&registry).unwrap();
+    condition.follower_silence.at(["2"]).set(0.0);
     let snapshot = manual_engine(&registry).refresh();
     let metric_names: Vec<_> =
         snapshot.series().map(|series| series.definition.name.to_owned()).collect();
-    let file = RuleFile::parse("raft.yml", RAFT_RULES).unwrap();
+    let file = rule_file();
     let mut count = 0;
     for rule in file.groups()[0].rules() {
         let words = rule

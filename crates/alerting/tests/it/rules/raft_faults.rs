@@ -1,12 +1,10 @@
-//! Tests `RAFT_RULES` against injected faults, using real `RaftMetrics`, an engine and its history.
+//! Tests the rules of `RaftMetrics` against injected faults, using real handles, an engine and its history.
 //! The process has one replica for each fault and one healthy replica, each in its own Raft group.
-
-#![allow(deprecated, reason = "released programs use `RAFT_RULES`")]
 
 use super::lab::Lab;
 use tachometer::Registry;
 use tachometer::catalogue::raft::{Outcome, PeerMetrics, RaftMetrics, Rpc, RpcError};
-use tachometer::rules::{RAFT_RULES, RuleFile};
+use tachometer::rules::RuleFile;
 
 /// The seconds during which the faults are active.
 const FAULT_SECONDS: std::ops::Range<i64> = 120..220;
@@ -53,7 +51,7 @@ impl Replica {
 }
 
 fn rules() -> RuleFile {
-    RuleFile::parse("raft.yml", RAFT_RULES).unwrap()
+    RuleFile::of_bundles("raft.yml", &[RaftMetrics::declaration()]).unwrap()
 }
 
 const FAULTS: [&str; 7] =
