@@ -1,22 +1,12 @@
 //! Turns alerts into rows. Alerts with a common cause, such as one failed node, share a row.
-//!
-//! A process that diagnoses causes sends the rows in an [`Update`]. For any other, the response of
-//! `/api/v1/alerts` is grouped here.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, UNIX_EPOCH};
 
 use serde::Deserialize;
-use tachometer::query::Labels;
-use tachometer::rules::{AlertState, causes_by_state};
 use tachometer_alerting::severity;
 
 use super::view::Alert;
-
-#[derive(Debug, Deserialize)]
-pub(super) struct Alerts {
-    pub alerts: Vec<RawAlert>,
-}
 
 /// The parts of a response of `/api/v1/live` that describe alerts.
 #[derive(Debug, Deserialize)]
@@ -53,21 +43,7 @@ struct Diagnosis {
 impl Update {
     /// Returns a row for each cause. If any cause has a diagnosis, the rows keep their order.
     pub(super) fn into_rows(self, now: Duration) -> Vec<Alert> {
-        let row = |cause: Cause| {
-            let members: Vec<_> =
-                cause.alerts.iter().filter_map(|&at| self.alerts.get(at)).collect();
-            let count = |rule: &RuleCounts| rule.firing as usize + rule.pending as usize;
-            let mut row = merge_alerts(&members, cause.groups, cause.node, now)?;
-            // The update lists only the worst alerts of each rule.
-            row.other_alerts = cause.rules.iter().map(count).sum::<usize>().saturating_sub(1);
-            row.has_pending = cause.rules.iter().any(|rule| rule.pending > 0);
-            row.age = age(&cause.since, now);
-            row.group_names = cause.named;
-            if let Some(Diagnosis { text, advice }) = cause.diagnosis {
-                (row.diagnosis, row.advice) = (Some(text), advice);
-            }
-            Some(row)
-        };
+        let row = |cause: Cause| merge_alerts(cause, &self.alerts, now);
         let mut rows: Vec<Alert> = self.causes.into_iter().filter_map(row).collect();
         if rows.iter().all(|row| row.diagnosis.is_none()) {
             sort(&mut rows);
@@ -77,14 +53,11 @@ impl Update {
 }
 
 #[derive(Debug, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub(super) struct RawAlert {
+struct RawAlert {
     labels: BTreeMap<String, String>,
     #[serde(default)]
     annotations: BTreeMap<String, String>,
     state: String,
-    #[serde(default)]
-    active_at: Option<String>,
 }
 
 impl RawAlert {
@@ -103,23 +76,6 @@ fn age(timestamp: &str, now: Duration) -> Option<Duration> {
     Some(now.saturating_sub(time.duration_since(UNIX_EPOCH).ok()?))
 }
 
-/// Groups alerts by cause, with one row per cause.
-pub(super) fn group_by_cause(alerts: &[RawAlert], now: Duration) -> Vec<Alert> {
-    let labels: Vec<Labels> = alerts.iter().map(|alert| Labels::new(&alert.labels)).collect();
-    let state =
-        |alert: &RawAlert| if alert.is_firing() { AlertState::Firing } else { AlertState::Pending };
-    let causes = causes_by_state(&labels.iter().zip(alerts.iter().map(state)).collect::<Vec<_>>());
-    let labels: Vec<&Labels> = labels.iter().collect();
-
-    let mut rows = Vec::new();
-    for cause in causes {
-        let members: Vec<&RawAlert> = cause.alerts.iter().map(|&index| &alerts[index]).collect();
-        rows.extend(merge_alerts(&members, cause.group_count(&labels), cause.node, now));
-    }
-    sort(&mut rows);
-    rows
-}
-
 /// Sorts rows by these keys, in order:
 ///
 /// 1. Firing before pending.
@@ -135,13 +91,8 @@ fn sort(rows: &mut [Alert]) {
 
 /// Merges the alerts of one cause into a row. The name and summary come from the first alert. The
 /// state and severity come from the most severe firing alert, or from the first if none is firing.
-/// `groups` is the number of affected consensus groups.
-fn merge_alerts(
-    members: &[&RawAlert],
-    groups: usize,
-    node: Option<String>,
-    now: Duration,
-) -> Option<Alert> {
+fn merge_alerts(cause: Cause, alerts: &[RawAlert], now: Duration) -> Option<Alert> {
+    let members: Vec<_> = cause.alerts.iter().filter_map(|&at| alerts.get(at)).collect();
     let first = *members.first()?;
     let firing_alerts = members.iter().copied().filter(|alert| alert.is_firing());
     let worst = firing_alerts.min_by_key(|alert| severity::rank(alert.severity())).unwrap_or(first);
@@ -153,23 +104,24 @@ fn merge_alerts(
         }
     }
     let annotation = |name| first.annotations.get(name).cloned().unwrap_or_default();
-    let as_bad = members
-        .iter()
-        .filter(|alert| alert.state == worst.state && alert.severity() == worst.severity());
+    let count = |rule: &RuleCounts| rule.firing as usize + rule.pending as usize;
+    let (diagnosis, advice) =
+        cause.diagnosis.map_or((None, None), |diagnosis| (Some(diagnosis.text), diagnosis.advice));
     Some(Alert {
         name: first.labels.get("alertname").cloned().unwrap_or_default(),
         severity: worst.severity().to_owned(),
-        labels: if node.is_some() { String::new() } else { common_labels.join(" ") },
-        node,
-        other_alerts: members.len() - 1,
-        groups,
-        group_names: Vec::new(),
-        has_pending: members.iter().any(|alert| !alert.is_firing()),
+        labels: if cause.node.is_some() { String::new() } else { common_labels.join(" ") },
+        node: cause.node,
+        // The update lists only the worst alerts of each rule.
+        other_alerts: cause.rules.iter().map(count).sum::<usize>().saturating_sub(1),
+        groups: cause.groups,
+        group_names: cause.named,
+        has_pending: cause.rules.iter().any(|rule| rule.pending > 0),
         summary: annotation("summary"),
         description: annotation("description"),
-        diagnosis: None,
-        advice: None,
+        diagnosis,
+        advice,
         state: worst.state.clone(),
-        age: as_bad.filter_map(|alert| age(alert.active_at.as_deref()?, now)).max(),
+        age: age(&cause.since, now),
     })
 }

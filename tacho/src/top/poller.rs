@@ -13,7 +13,7 @@ use tachometer::query::{Answer, InstantSample, Sample, SampleRange};
 use tachometer_catalogue::raft::rows::OTHER_GROUPS;
 use tachometer_support::input::json::Document;
 
-use super::alerts::{Alerts, Update, group_by_cause};
+use super::alerts::Update;
 use super::bundles::{self, Bundle, PanelSpec};
 use super::names::{LabelRoles, Names};
 use super::slowest::{self, Operation};
@@ -146,7 +146,7 @@ impl Poller {
             self.roles_read_at = Some(self.now);
         }
 
-        let (mut alerts, alerts_error) = match self.alerts(&health) {
+        let (mut alerts, alerts_error) = match self.alerts() {
             Ok(alerts) => (alerts, None),
             Err(error) => (Vec::new(), Some(error.to_string())),
         };
@@ -204,24 +204,11 @@ impl Poller {
         Ok(response.data)
     }
 
-    /// Fetches the rows of the active alerts. A process without rules responds with 404.
-    fn alerts(&self, health: &Health) -> anyhow::Result<Vec<Alert>> {
-        // A release without diagnoses would answer `/api/v1/live` with an endless stream.
-        let has_diagnoses = health.diagnoses.is_some();
-        let (path, parameters): (_, &[_]) = if has_diagnoses {
-            ("/api/v1/live", &[("stream", "false"), ("limit", "5")])
-        } else {
-            ("/api/v1/alerts", &[])
-        };
-        match self.backend.get(path, parameters)? {
-            (200, text) if has_diagnoses => {
-                Ok(parse::<Response<Update>>(&text)?.data.into_rows(self.now))
-            }
-            (200, text) => {
-                Ok(group_by_cause(&parse::<Response<Alerts>>(&text)?.data.alerts, self.now))
-            }
-            (404, _) => Ok(Vec::new()),
-            (status, _) => Err(anyhow!("{path} returned status {status}")),
+    /// Fetches the rows of the active alerts.
+    fn alerts(&self) -> anyhow::Result<Vec<Alert>> {
+        match self.backend.get("/api/v1/live", &[("stream", "false"), ("limit", "5")])? {
+            (200, text) => Ok(parse::<Response<Update>>(&text)?.data.into_rows(self.now)),
+            (status, _) => Err(anyhow!("/api/v1/live returned status {status}")),
         }
     }
 

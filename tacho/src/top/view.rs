@@ -68,8 +68,6 @@ pub struct Health {
     pub degraded: Vec<Degradation>,
     /// Only present if the status takes the alerts into account.
     pub rules: Option<serde::de::IgnoredAny>,
-    /// Only present if the process diagnoses the causes of its alerts.
-    pub diagnoses: Option<serde::de::IgnoredAny>,
 }
 
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -140,19 +138,14 @@ pub struct Component {
     pub name: String,
     #[serde(rename = "state")]
     pub status: String,
-    /// Whether the component's rules have no data. Earlier releases report such a component as
-    /// healthy rather than unknown.
-    pub no_data: bool,
     /// The pending alerts.
     pub pending: Vec<serde::de::IgnoredAny>,
 }
 
 impl Component {
-    /// Returns the status, or `unknown` if the component is healthy only because its rules have no
-    /// data, or `pending` if it is healthy only until an alert fires.
+    /// Returns the status, or `pending` if the component is healthy only until an alert fires.
     pub fn display_status(&self) -> &str {
         match &*self.status {
-            "healthy" if self.no_data => "unknown",
             "healthy" if !self.pending.is_empty() => "pending",
             status => status,
         }

@@ -27,7 +27,7 @@ fn response(request: &str) -> Value {
         })
     };
     if request.contains("/health") {
-        json!({ "status": "critical", "generated_at": 1_700_000_012, "diagnoses": [],
+        json!({ "status": "critical", "generated_at": 1_700_000_012,
                 "components": [{ "name": "storage", "state": "healthy", "pending": [{ "what": DIAGNOSIS }] }] })
     } else if request.contains("/live?stream=false") {
         let causes = [
