@@ -37,7 +37,7 @@ pub use tachometer_adapters::tower;
 #[doc(inline)]
 pub use tachometer_adapters::tracing;
 #[doc(inline)]
-pub use tachometer_adapters::{TraceContext, canary, exemplars_from, limits};
+pub use tachometer_adapters::{TraceContext, canary, exemplars_from};
 #[cfg(feature = "consensus")]
 #[doc(inline)]
 pub use tachometer_consensus::consensus;

@@ -10,5 +10,3 @@ pub const METRICS_THREAD_HANDLES: usize = 2_048;
 /// too high, and at most an eighth too low. Under load it can be another 16 ms too low, or more if
 /// snapshots are over a second apart.
 pub const MAX_OPENRAFT_MARKS: usize = 512;
-/// Unused, because an openraft node's log is not read at startup. Kept for compatibility.
-pub const OPENRAFT_RESTORE_ENTRIES: u64 = 1_000;

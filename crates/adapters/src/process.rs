@@ -34,8 +34,8 @@
 //! A value that is missing or unreadable at registration has no series. If a later read fails, the
 //! affected gauges become NaN and the counters keep their values.
 //!
-//! If the application has its own metric with the name of a series in the last three rows, that series
-//! is left out, with a warning in the log.
+//! If the application has its own metric with the name of one of these series, that series is left
+//! out, with a warning in the log. Another library's duplicate of a series is ignored.
 
 use crate::cpu_wait::CpuWait;
 use crate::pauses::Pauses;
@@ -73,8 +73,7 @@ const CLOCK_STEP: Duration = Duration::from_millis(500);
 /// Registers the metrics of this process. Registering them again in the same scope does nothing.
 ///
 /// # Errors
-/// Returns an error if a name is already registered with a different definition, or if there are
-/// too many series.
+/// Returns an error if there are too many series.
 pub fn register(registry: &Registry) -> Result<(), Error> {
     register_at(registry, Path::new(PROC_SELF))
 }
@@ -114,19 +113,13 @@ fn add_collector(registry: &Registry, directory: &Path) -> Result<(), Error> {
     let mut procfs = Procfs::new(directory);
     let declarations = [ProcessMetrics::declaration(), StarvationMetrics::declaration()];
     let is_older = had_snapshot(registry) || !procfs.is_self;
-    let mut handles = Vec::new();
+    let (view, mut handles) = (giving_way(registry), Vec::new());
     for (name, label, value) in procfs.read() {
         let mut declared = declarations.iter().flat_map(|bundle| bundle.series());
         let series = declared.find(|series| series.name() == name);
         let (Some(series), Some(value)) = (series, value) else {
             handles.push(Handle::Absent);
             continue;
-        };
-        // Programs may have their own metrics with the names that were added after `ProcessMetrics`.
-        let view = if ProcessMetrics::NAMES.contains(&name) {
-            registry.clone()
-        } else {
-            giving_way(registry)
         };
         let builder = view.metric(series.full_name(), series.help());
         let labels = series.labels().iter().zip(label);

@@ -7,7 +7,7 @@
 //! - A [`Watch`] reports that a series was unregistered.
 //! - [`Summaries`] records summaries.
 //! - [`current_trace`] returns the IDs for an exemplar.
-//! - [`giving_way`] registers the metrics that a release adds to an existing probe or collector.
+//! - [`giving_way`] registers the metrics of a probe or collector, whose names the application may use.
 //! - [`attached`] keeps an adapter's state in a registry, so that installing the adapter twice
 //!   finds the same series.
 

@@ -4,7 +4,6 @@
 #![warn(missing_docs)]
 
 pub mod changes;
-mod future;
 pub mod input;
 pub mod late;
 pub mod limits;

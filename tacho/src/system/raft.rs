@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tachometer::Registry;
-use tachometer::facade::openraft::SAMPLE_EVERY;
 
 use super::{Descriptor, Flags, RunContext, SampledLatency, System, Tasks};
 use crate::alerts;
@@ -118,7 +117,7 @@ impl System for Cluster {
             },
             SampledLatency {
                 latency: "append_entries",
-                one_in: SAMPLE_EVERY,
+                one_in: NonZeroU32::MIN,
                 row: Some(APPEND_ENTRIES),
             },
         ]

@@ -1,4 +1,4 @@
-//! The series that a release adds to a probe or collector give way to the application's metrics.
+//! The series of a probe or collector give way to the application's metrics.
 
 use tachometer::catalogue::raft::{RaftConditionMetrics, RaftOperationMetrics, WriteStage};
 use tachometer::{Definition, Kind, Registry, StageTimer, Stages, Unit, Unregister as _};
@@ -10,7 +10,7 @@ use test_support::{manual_engine, render_text};
 
 const HELP: &str = "The application's.";
 
-/// Registers the bundles that the Raft adapters gained later.
+/// Registers two of the bundles of the Raft adapters, as those do.
 struct Probe(RaftOperationMetrics, RaftConditionMetrics, Stages<WriteStage>);
 
 impl Probe {
@@ -163,9 +163,10 @@ fn another_library_displaces_a_metric_but_another_process_does_not() {
 #[test]
 #[cfg(target_os = "linux")]
 fn the_process_collector_keeps_its_other_series() {
-    use tachometer::catalogue::process::StarvationMetrics;
+    use tachometer::catalogue::process::{ProcessMetrics, StarvationMetrics};
     use tachometer::facade::process;
-    for name in StarvationMetrics::NAMES.iter().map(|name| format!("process_{name}")) {
+    let names = StarvationMetrics::NAMES.iter().chain(ProcessMetrics::NAMES);
+    for name in names.map(|name| format!("process_{name}")) {
         for is_first in [true, false] {
             let registry = Registry::new();
             if !is_first {
@@ -174,8 +175,19 @@ fn the_process_collector_keeps_its_other_series() {
             register_own(0, &registry, &name);
             process::register(&registry).unwrap();
             let engine = manual_engine(&registry);
-            assert!(engine.refresh().gauge("process_resident_memory_bytes").unwrap() > 0.0);
+            let other = ["process_threads", "process_open_fds"].into_iter().find(|it| *it != name);
+            assert!(engine.refresh().gauge(other.unwrap()).unwrap() > 0.0);
             assert_eq!(lines_of(&render_text(&engine), &name)[2..], [format!("{name} 7")]);
         }
     }
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn the_process_collector_keeps_a_series_that_another_library_duplicates() {
+    let (registry, name) = (Registry::new(), "process_resident_memory_bytes");
+    tachometer::facade::process::register(&registry).unwrap();
+    let mut table = Table::new(&registry, Origin::Observed);
+    assert_eq!(import(&mut table, name, &[]), 1);
+    assert!(manual_engine(&registry).refresh().gauge(name).unwrap() > 7.0);
 }

@@ -22,23 +22,14 @@ const RECHECK_NS: u64 = 100 * MS;
 /// openraft's callback cannot be observed, so the wrapper gives the log a callback of its own, and
 /// waits for it inside `append`. openraft would wait for the flush next anyway. That callback costs
 /// an allocation, so a log that has just completed an append without any wait gets openraft's own
-/// callback for the next 100 ms.
+/// callback for the next 100 ms. So does a log that times its own appends with an
+/// [`AppendTimer`](super::AppendTimer).
 pub struct ProbedLog<C: RaftTypeConfig, L, K> {
     pub(super) log: L,
     pub(super) hooks: LogHooks<C::NodeId, K>,
     /// When the last append whose flush the wrapper observed began, if that flush was already done
     /// when the log's `append` returned.
     pub(super) flushed_at_once: Option<Instant>,
-}
-
-impl<C: RaftTypeConfig, L, K> ProbedLog<C, L, K> {
-    /// Disables the wrapper's timing of appends, and its waits for their flushes. The log should
-    /// then time them with an [`AppendTimer`](super::AppendTimer), whose first use has the same
-    /// effect.
-    pub fn times_itself(self) -> Self {
-        self.hooks.leave_timing_to_the_log();
-        self
-    }
 }
 
 debug_wrapper! { ProbedLog, log }

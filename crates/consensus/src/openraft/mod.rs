@@ -78,7 +78,7 @@ mod state_machine;
 mod storage;
 mod translate;
 
-pub use crate::openraft_common::{AppendTimer, Appending, Commit, Plain, SAMPLE_EVERY};
+pub use crate::openraft_common::{AppendTimer, Appending, Commit, Plain};
 pub use contents::Contents;
 #[cfg(feature = "openraft")]
 pub use log::ProbedLog;

@@ -14,20 +14,10 @@ use std::io;
 ///
 /// An append is timed until the log's `append` returns, because observing openraft's completion
 /// callback would require spawning a task for each append. A log that makes entries durable later
-/// must time its own appends: see [`ProbedLog::times_itself`].
+/// must time its own appends with an [`AppendTimer`](super::AppendTimer).
 pub struct ProbedLog<C: RaftTypeConfig, L, K> {
     pub(super) log: L,
     pub(super) hooks: LogHooks<C::NodeId, K>,
-}
-
-impl<C: RaftTypeConfig, L, K> ProbedLog<C, L, K> {
-    /// Disables the wrapper's timing of appends. Use this if the log makes entries durable after
-    /// `append` has returned. Such a log should time its appends with an
-    /// [`AppendTimer`](super::AppendTimer), whose first use has the same effect.
-    pub fn times_itself(self) -> Self {
-        self.hooks.leave_timing_to_the_log();
-        self
-    }
 }
 
 debug_wrapper! { ProbedLog, log }

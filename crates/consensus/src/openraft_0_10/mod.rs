@@ -82,12 +82,11 @@ mod node;
 #[path = "../openraft_common/per_version/probe.rs"]
 #[allow(clippy::duplicate_mod, reason = "it is compiled once for each version of openraft")]
 mod probe;
-mod releases;
 mod state_machine;
 mod stream;
 mod translate;
 
-pub use crate::openraft_common::{AppendTimer, Appending, Commit, Plain, SAMPLE_EVERY};
+pub use crate::openraft_common::{AppendTimer, Appending, Commit, Plain};
 pub use contents::Contents;
 pub use log::ProbedLog;
 pub use network::{ProbedLink, ProbedNetwork};

@@ -1,7 +1,6 @@
 //! Wraps the network: records the result and duration of every call to a peer.
 
 use super::contents::Contents;
-use super::releases::{Response, StreamResponse};
 use super::stream as tracked;
 use super::translate::{self, classify_error, index_of};
 use crate::openraft_common::{Connection, EndGuard, ProbeState, debug_wrapper};
@@ -12,8 +11,8 @@ use openraft_0_10::entry::RaftEntry as _;
 use openraft_0_10::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError};
 use openraft_0_10::network::{self, Backoff, RPCOption, RaftNetworkFactory};
 use openraft_0_10::raft::{
-    AppendEntriesRequest, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
-    VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest,
+    TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft_0_10::type_config::alias::SnapshotOf;
 use openraft_0_10::{OptionalSend, RaftTypeConfig};
@@ -96,7 +95,7 @@ pub struct ProbedLink<C: RaftTypeConfig, N, K> {
 
 debug_wrapper! { ProbedLink, transport }
 
-type Responses<'s, C> = BoxStream<'s, Result<StreamResponse<C>, RPCError<C>>>;
+type Responses<'s, C> = BoxStream<'s, Result<AppendResult<C>, RPCError<C>>>;
 
 // openraft implements the individual `Net*` traits for every `RaftNetworkV2`. Implementing those
 // traits here instead would conflict with openraft's blanket implementations.
@@ -113,15 +112,14 @@ where
     type SnapshotData = N::SnapshotData;
 
     /// Sends `request` as a stream of one element. openraft itself only calls `stream_append`.
-    #[allow(clippy::useless_conversion, reason = "the types differ before 0.10.2")]
     async fn append_entries(
         &mut self,
         request: AppendEntriesRequest<C>,
         option: RPCOption,
-    ) -> Result<Response<C>, RPCError<C>> {
+    ) -> Result<AppendResult<C>, RPCError<C>> {
         let mut responses = self.stream_append(stream::iter([request]), option).await?;
         let unexpected_end = || NetworkError::new(&io::Error::from(io::ErrorKind::UnexpectedEof));
-        Ok(responses.next().await.ok_or_else(unexpected_end)??.into())
+        responses.next().await.ok_or_else(unexpected_end)?
     }
 
     fn stream_append<'s, S>(

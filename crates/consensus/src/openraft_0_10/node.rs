@@ -1,9 +1,6 @@
 //! Wraps `Raft`: records requests from peers and clients.
 
 use super::contents::Contents;
-#[allow(unused_imports, reason = "only used with openraft 0.10.2 and later")]
-use super::releases::IntoStreamResult as _;
-use super::releases::{Response, StreamResponse, rejection};
 use super::state_machine::ProbedStateMachine;
 use crate::consensus::Reads;
 use crate::openraft_common::{ClientWrite, ProbeState, state_if_recording};
@@ -11,7 +8,7 @@ use futures_util::{Stream, StreamExt as _};
 use openraft_0_10::base::BoxStream;
 use openraft_0_10::errors::{ClientWriteError, Fatal, LinearizableReadError, RaftError};
 use openraft_0_10::raft::linearizable_read::{LinearizerOption, ReadLogId};
-use openraft_0_10::raft::{AppendEntriesRequest, ClientWriteResponse};
+use openraft_0_10::raft::{AppendEntriesRequest, AppendError, AppendResult, ClientWriteResponse};
 use openraft_0_10::storage::RaftStateMachine;
 use openraft_0_10::type_config::alias::JoinErrorOf;
 use openraft_0_10::vote::{RaftLeaderId as _, RaftVote as _};
@@ -19,7 +16,7 @@ use openraft_0_10::{OptionalSend, Raft, RaftTypeConfig};
 use std::fmt;
 use std::ops::Deref;
 use std::sync::Arc;
-use tachometer_catalogue::raft::SnapshotTrigger;
+use tachometer_catalogue::raft::{Rejection, SnapshotTrigger};
 
 /// A wrapper around `Raft` that counts incoming requests. Created by
 /// [`Probe::follow`](super::Probe::follow).
@@ -54,15 +51,13 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C>, K: Contents<C>> ProbedRaft<C, M,
     pub async fn append_entries(
         &self,
         request: AppendEntriesRequest<C>,
-    ) -> Result<Response<C>, RaftError<C>> {
+    ) -> Result<AppendResult<C>, RaftError<C>> {
         let Some(shared) = state_if_recording(&self.shared) else {
             return self.raft.append_entries(request).await;
         };
         shared.on_append_received(request.vote.leader_id().node_id());
-        let prev_log_id = request.prev_log_id.clone();
         let response = self.raft.append_entries(request).await?;
-        // Pass `None` as the request's last log ID, because a rejection does not depend on that ID.
-        count_rejection::<C, K>(shared, &response.clone().into_stream_result(prev_log_id, None));
+        count_rejection::<C, K>(shared, &response);
         Ok(response)
     }
 
@@ -70,7 +65,7 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C>, K: Contents<C>> ProbedRaft<C, M,
     pub fn stream_append<S>(
         &self,
         requests: S,
-    ) -> BoxStream<'static, Result<StreamResponse<C>, Fatal<C>>>
+    ) -> BoxStream<'static, Result<AppendResult<C>, Fatal<C>>>
     where
         S: Stream<Item = AppendEntriesRequest<C>> + OptionalSend + 'static,
     {
@@ -131,8 +126,7 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C>, K: Contents<C>> ProbedRaft<C, M,
         read.confirmed();
         let ready = linearizer.await_ready(&self.raft).await?;
         read.succeeded();
-        // Clone, because the pre-release of openraft returns a reference here.
-        Ok(ready.read_log_id().clone())
+        Ok(ready.read_log_id())
     }
 
     /// Requests a Raft snapshot like `trigger().snapshot()`, and records `trigger` as its reason.
@@ -165,11 +159,14 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C>, K: Contents<C>> ProbedRaft<C, M,
 #[inline]
 fn count_rejection<C: RaftTypeConfig, K>(
     shared: &ProbeState<C::NodeId, K>,
-    response: &StreamResponse<C>,
+    response: &AppendResult<C>,
 ) {
-    if let Some(rejection) = rejection::<C>(response) {
-        shared.replica.series().raft.append_entries_rejected.at(rejection).inc();
-    }
+    let rejection = match response {
+        Ok(_) => return,
+        Err(AppendError::Conflict { .. }) => Rejection::LogInconsistency,
+        Err(AppendError::HigherVote(_)) => Rejection::StaleTerm,
+    };
+    shared.replica.series().raft.append_entries_rejected.at(rejection).inc();
 }
 
 impl<C: RaftTypeConfig, M: RaftStateMachine<C>, K: Contents<C>> Deref for ProbedRaft<C, M, K> {

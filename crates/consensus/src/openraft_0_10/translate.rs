@@ -2,7 +2,6 @@
 
 use super::contents::Contents;
 use super::follow::{node_state, update_gauges_from};
-use super::releases::core_ticks;
 use crate::openraft_common::{ProbeState, Report, Vote, classify_failure};
 use crate::replica::Status;
 use crate::replica::members::Roles;
@@ -137,21 +136,19 @@ pub(super) fn start_gauge_updates<C: RaftTypeConfig, M: RaftStateMachine<C>, K: 
     let rounds = Mutex::new(raft.metrics());
     let has_sent = move || matches!(rounds.lock().changed().now_or_never(), Some(Ok(())));
     update_gauges_from::<C, K>(state, raft.config(), identity, read, has_sent);
-    if !core_ticks::<C>() {
-        if !state.incarnations.lock().has_wrapped_log() {
-            // The probe's ticker task is started only for a wrapped log. Without it, a core task
-            // that sleeps cannot be told from a stuck one, so stop measuring how long the core has
-            // not run.
-            return state.core_monitor.stop();
-        }
-        state.core_monitor.allow_sleep();
-        // Start the probe's ticker task through a request to openraft's core. Normally the log's
-        // wrapper starts it, but a node that hears from nobody may never call its log.
-        let state = state.clone();
-        let _ = raft
-            .external_request(move |_| {
-                state.start_ticker();
-            })
-            .now_or_never();
+    if !state.incarnations.lock().has_wrapped_log() {
+        // The probe's ticker task is started only for a wrapped log. Without it, a core task
+        // that sleeps cannot be told from a stuck one, so stop measuring how long the core has
+        // not run.
+        return state.core_monitor.stop();
     }
+    state.core_monitor.allow_sleep();
+    // Start the probe's ticker task through a request to openraft's core. Normally the log's
+    // wrapper starts it, but a node that hears from nobody may never call its log.
+    let state = state.clone();
+    let _ = raft
+        .external_request(move |_| {
+            state.start_ticker();
+        })
+        .now_or_never();
 }

@@ -4,8 +4,8 @@
 //! that it runs. Subscribing to the channel would cost a wake-up for each entry, so the collector
 //! and the [ticker](super::ticker) only poll the channel and the log for a change.
 //!
-//! Up to openraft 0.10.0-alpha.37, a timer causes a round even on a node that hears from nobody.
-//! The core of 0.10.2 sleeps instead. The probe cannot wake it without holding a `Raft`, which
+//! In openraft 0.9, a timer causes a round even on a node that hears from nobody.
+//! The core of 0.10 sleeps instead. The probe cannot wake it without holding a `Raft`, which
 //! would keep the node alive. So that core also counts as running whenever the ticker runs on its
 //! executor, unless the core is waiting in a call of the application.
 
@@ -33,7 +33,7 @@ struct Watch {
     /// When the core last ran. Unless `is_known`, it may have been much earlier.
     ran_at: Instant,
     is_known: bool,
-    /// Whether the core sleeps while it has no work, as in openraft 0.10.2.
+    /// Whether the core sleeps while it has no work, as in openraft 0.10.
     may_sleep: bool,
 }
 

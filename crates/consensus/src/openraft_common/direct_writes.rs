@@ -36,8 +36,8 @@ pub(crate) struct DirectWrites {
     /// The end of the last batch in which this node applied its clients' commands, or
     /// `u64::MAX` during such a batch. Relaxed: a response reaches the wrapper through a channel.
     own_batch_end: AtomicU64,
-    /// Whether the application may itself count the writes that bypass the wrapper of `Raft`, so
-    /// that the probe must not. Relaxed: it is set at startup.
+    /// Whether the application reports its writes through `Probe::writes`, so that the probe
+    /// must not count them. Relaxed: it is set at startup.
     is_counted_by_application: AtomicBool,
     /// Whether a write through the wrapper of `Raft` was ever cancelled. Relaxed: it only decides
     /// whether a warning is logged.

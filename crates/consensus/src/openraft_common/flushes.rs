@@ -23,8 +23,7 @@ const UNMARKED: u64 = u64::MAX;
 pub(crate) struct Flushes {
     /// The number under which the timeline tracks the latest append, or [`UNMARKED`].
     marked_append: AtomicU64,
-    /// Whether the log times its own appends. This is set by `times_itself`, or when the log first
-    /// starts a timer.
+    /// Whether the log times its own appends. This is set when the log first starts a timer.
     is_timed_by_log: AtomicBool,
     /// Whether the node does nothing else until an append is durable, as openraft 0.9 does.
     pub blocks_node: bool,

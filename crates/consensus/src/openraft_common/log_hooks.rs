@@ -42,12 +42,6 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
         }
     }
 
-    pub fn leave_timing_to_the_log(&self) {
-        if let Some(shared) = &self.shared {
-            shared.flushes.set_timed_by_log(true);
-        }
-    }
-
     /// Called at startup with the indexes of the last purged entry and the last entry. Later calls
     /// are ignored.
     pub fn on_state_read(&mut self, purged: Option<u64>, last: Option<u64>) {

@@ -44,10 +44,6 @@ pub(crate) use votes::Vote;
 pub(crate) use writes::ClientWrite;
 
 use std::fmt::Display;
-use std::num::NonZeroU32;
-
-/// One in this many append-entries RPCs is timed. The value is 1, so all of them are.
-pub const SAMPLE_EVERY: NonZeroU32 = NonZeroU32::MIN;
 
 /// The trait bounds that both versions of openraft place on the ID of a node.
 pub(crate) trait NodeId: Clone + Ord + Display {}

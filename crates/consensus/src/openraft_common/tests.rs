@@ -29,7 +29,7 @@ impl Node {
         let scope = registry.scope([("replica", &*id.to_string())]).unwrap();
         let state = Arc::new(ProbeState::register(&scope, id, (), false, true).unwrap());
         let mut log = LogHooks::new(Some(state.clone()));
-        log.leave_timing_to_the_log();
+        state.flushes.set_timed_by_log(true);
         log.on_vote_saved(Vote { term: 1, candidate: Some(1), is_committed: true });
         let (timer, machine) =
             (AppendTimer::new(Some(state.flushes.clone())), MachineHooks::new(Some(state.clone())));

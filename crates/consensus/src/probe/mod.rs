@@ -38,7 +38,8 @@ impl Probe {
     /// group as a constant label. For many groups, use [`Groups`](crate::consensus::Groups).
     ///
     /// # Errors
-    /// See [`RaftMetrics::register`].
+    /// Fails if the registry has too many series. If the application has its own metric with the
+    /// name of one of these, that one is left out, with a warning in the log.
     pub fn register(registry: &Registry) -> Result<Probe, Error> {
         let (shared, collector) = Shared::register(registry)?;
         Ok(Probe { shared, always_ticks: false, collector })

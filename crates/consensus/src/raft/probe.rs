@@ -40,7 +40,8 @@ impl Probe {
     /// group as a constant label.
     ///
     /// # Errors
-    /// See [`RaftMetrics::register`].
+    /// Fails if the registry has too many series. If the application has its own metric with the
+    /// name of one of these, that one is left out, with a warning in the log.
     pub fn register(registry: &Registry) -> Result<Probe, Error> {
         let (has_writes, has_reads) = Default::default();
         let shared =

@@ -10,7 +10,6 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use tachometer_adapters::probes::Open;
 use tachometer_engine::adapter::refs::Ref;
-use tachometer_support::owned_future;
 
 /// What a response means for the client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -138,20 +137,28 @@ impl Requests {
 
     /// Like [`write`](Self::write), for an asynchronous handler. The write begins with this call.
     /// The future does not borrow `self`, so it can be spawned.
-    pub fn write_async<T>(
+    pub fn write_async<T, H, R>(
         &self,
-        handler: impl Future<Output = T>,
-        reply: impl FnOnce(&T) -> Reply,
-    ) -> owned_future!(T) {
+        handler: H,
+        reply: R,
+    ) -> impl Future<Output = T> + use<T, H, R>
+    where
+        H: Future<Output = T>,
+        R: FnOnce(&T) -> Reply,
+    {
         Reported::new(self.start(WRITE), handler, reply)
     }
 
     /// Like [`write_async`](Self::write_async), for a read.
-    pub fn read_async<T>(
+    pub fn read_async<T, H, R>(
         &self,
-        handler: impl Future<Output = T>,
-        reply: impl FnOnce(&T) -> Reply,
-    ) -> owned_future!(T) {
+        handler: H,
+        reply: R,
+    ) -> impl Future<Output = T> + use<T, H, R>
+    where
+        H: Future<Output = T>,
+        R: FnOnce(&T) -> Reply,
+    {
         Reported::new(self.start(READ), handler, reply)
     }
 

@@ -107,8 +107,8 @@ impl Series {
         adjust: &dyn Fn(MetricBuilder<'_>) -> MetricBuilder<'_>,
     ) -> Result<Arc<Series>, Error> {
         let prefix = RaftMetrics::PREFIX;
-        let raft = RaftMetrics::register_as(registry, prefix, adjust)?;
         let registry = &giving_way(registry);
+        let raft = RaftMetrics::register_as(registry, prefix, adjust)?;
         let operations = RaftOperationMetrics::register_as(registry, prefix, adjust)?;
         let condition = RaftConditionMetrics::register_as(registry, prefix, adjust)?;
         Ok(Arc::new(Series {

@@ -120,13 +120,13 @@ impl Validator {
     /// `replica`. To restart a node, drop its `Validator` first, and then register another.
     ///
     /// # Errors
-    /// See [`ConsensusMetrics::register`].
+    /// See [`Probe::register`].
     pub fn register(registry: &Registry, name: impl Display) -> Result<Validator, Error> {
         // Use a nested scope, so that a validator has series of its own even if `registry` is the
         // scope of a group in `Groups`.
         let registry = &registry.scope::<&str, &str>([])?;
         let participation = ParticipationMetrics::register(&giving_way(registry))?;
-        let consensus = ConsensusMetrics::register(registry)?;
+        let consensus = ConsensusMetrics::register(&giving_way(registry))?;
         let (probe, name) = (Probe::register(registry)?.always_ticks(), name.to_string());
         probe.shared.replica.condition.name.get_or_init(|| name.clone());
         let mut validator = Validator {

@@ -140,3 +140,18 @@ impl Lab {
         node.apply_ended(index);
     }
 }
+
+#[test]
+fn a_probe_gives_way_to_the_applications_metric_in_either_order() {
+    use tachometer::facade::consensus::Probe;
+    for is_first in [true, false] {
+        let registry = tachometer::Registry::new();
+        let earlier = is_first.then(|| Probe::register(&registry).unwrap());
+        registry.counter("raft_current_term", "The application's.").unwrap().add(7_u64);
+        let probe = earlier.unwrap_or_else(|| Probe::register(&registry).unwrap());
+        let _node = probe.start(1);
+        let snapshot = test_support::manual_engine(&registry).refresh();
+        assert_eq!(snapshot.counter("raft_current_term"), Ok(7));
+        assert_eq!(snapshot.gauge("raft_running"), Ok(1.0));
+    }
+}

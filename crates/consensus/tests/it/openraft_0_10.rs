@@ -18,7 +18,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use store::{Fault, Parts, Types};
-use tachometer::catalogue::raft::Outcome;
 use tachometer::facade::openraft_0_10::{Contents, Probe};
 use tachometer::{Engine, Registry, Snapshot};
 use test_support::manual_engine;
@@ -114,21 +113,19 @@ async fn a_probe_that_wraps_no_log_does_not_know_whether_an_idle_core_runs() {
     assert!(engine.refresh().gauge("raft_loop_silence_seconds").unwrap().is_nan());
 }
 
-/// Makes five writes with a plain `Raft`. Returns the successful proposals and the timed writes.
-async fn write_without_the_wrapper(counts_itself: bool) -> (u64, u64) {
+#[tokio::test]
+async fn the_writes_of_a_plain_raft_are_timed_and_counted_once() {
     let registry = Registry::new();
     let engine = manual_engine(&registry);
     let probe = Probe::<Types>::register(&registry, 1).unwrap();
-    let metrics = counts_itself.then(|| probe.metrics().unwrap());
+    // Taking the handles must not change what the probe counts.
+    assert!(probe.metrics().is_some());
     let raft = Raft::clone(&*Parts::default().start(1, &probe).await);
     raft.initialize(BTreeMap::from([(1, ())])).await.unwrap();
     raft.wait(None).state(openraft_0_10::ServerState::Leader, "the election").await.unwrap();
     for value in 0..5 {
         let index = raft.client_write(value).await.unwrap().log_id.index;
         raft.wait(None).applied_index_at_least(Some(index), "the apply").await.unwrap();
-        if let Some(metrics) = metrics {
-            metrics.proposals.at(Outcome::Ok).inc();
-        }
     }
     // After a pause of the machine, the node serves again once it has run.
     let serving = async {
@@ -140,13 +137,8 @@ async fn write_without_the_wrapper(counts_itself: bool) -> (u64, u64) {
     let snapshot = engine.snapshot();
     assert!(!snapshot.slowest().is_empty());
     let proposals = snapshot.counter_with("raft_proposals_total", &[("result", "ok")]).unwrap();
-    (proposals, snapshot.histogram("raft_write_duration_seconds").unwrap().count())
-}
-
-#[tokio::test]
-async fn the_writes_of_a_plain_raft_are_timed_and_counted_once() {
-    assert_eq!(write_without_the_wrapper(false).await, (5, 5));
-    assert_eq!(write_without_the_wrapper(true).await, (5, 5));
+    assert_eq!(proposals, 5);
+    assert_eq!(snapshot.histogram("raft_write_duration_seconds").unwrap().count(), 5);
 }
 
 #[tokio::test]

@@ -1,7 +1,7 @@
 //! Metrics that give way to the application's metrics of the same name.
 //!
-//! When a release adds a metric to an existing probe or collector, a program may already use that
-//! name. The new metric is therefore registered through [`giving_way`]. Whichever of the two is
+//! A program may have its own metric with the name of one that a probe or collector registers. The
+//! built-in metric is therefore registered through [`giving_way`]. Whichever of the two is
 //! registered first, the application's is exported, and the handles of the other record nowhere.
 //!
 //! A global struct that is not used yet is exported as *placeholders*: series at zero, to which no
@@ -12,6 +12,7 @@ use super::external::Cause;
 use super::registration::Flag;
 use super::unregister::RemovedItems;
 use super::{MetricFamily, Registry, Tables};
+use crate::external::is_process_metric;
 use crate::logging::{Level, log_message};
 use crate::{Definition, Error, Kind};
 use std::collections::BTreeSet;
@@ -232,7 +233,8 @@ impl Tables {
         }
     }
 
-    /// Makes way for an external series of this process that would otherwise be refused.
+    /// Makes way for an external series of this process that would otherwise be refused. Another
+    /// library's `process_*` series only duplicates the built-in one, which stays.
     pub(super) fn displace_for_external(&mut self, definition: &Definition, labels: &Labels) {
         let is_refused = self.family_giving_way(definition).is_some_and(|family| {
             if family.definition.name == definition.name && family.accepts(definition) {
@@ -241,7 +243,7 @@ impl Tables {
                 family.conflict_cause(definition) == Cause::Conflict
             }
         });
-        if is_refused {
+        if is_refused && !is_process_metric(&definition.name) {
             self.displace_for(definition);
         }
     }

@@ -15,7 +15,7 @@ use tokio::task::{JoinHandle, JoinSet};
 
 use super::boundary::{application, hook};
 use super::compaction::limit_log_size;
-use super::config::{ClusterConfig, LogKind};
+use super::config::ClusterConfig;
 use super::log::{Entries, LogHandle, OpenLog, RecoveryError};
 use super::network::Network;
 use super::probe::{NodeProbe, SnapshotTrigger};
@@ -100,12 +100,7 @@ impl Node {
             let log = application(log);
             let machine = application(machine);
             let raft = if hooks.metrics().is_some() {
-                let log = match config.log {
-                    LogKind::Memory => hooks.log(log),
-                    // An append to disk completes after `append` has returned, so the log must time
-                    // its own appends.
-                    LogKind::Disk => hooks.log(log).times_itself(),
-                };
+                let log = hooks.log(log);
                 let (network, machine) = (hooks.network(network), hooks.state_machine(machine));
                 openraft::Raft::new(id, settings, hook(network), hook(log), hook(machine)).await?
             } else {

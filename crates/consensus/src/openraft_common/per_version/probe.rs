@@ -31,7 +31,8 @@ impl<C: RaftTypeConfig> Probe<C> {
     /// [follow](Probe::follow) one `Raft`, each committed entry is counted once.
     ///
     /// # Errors
-    /// See [`RaftMetrics::register`].
+    /// Fails if the registry has too many series. If the application has its own metric with the
+    /// name of one of these, that one is left out, with a warning in the log.
     pub fn register(registry: &Registry, node: C::NodeId) -> Result<Self, Error> {
         Self::with_contents(registry, node, Plain)
     }
@@ -41,7 +42,8 @@ impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
     /// Creates and registers a probe that uses `contents` to inspect entries.
     ///
     /// # Errors
-    /// See [`RaftMetrics::register`].
+    /// Fails if the registry has too many series. If the application has its own metric with the
+    /// name of one of these, that one is left out, with a warning in the log.
     pub fn with_contents(registry: &Registry, node: C::NodeId, contents: K) -> Result<Self, Error> {
         let mut state =
             ProbeState::register(registry, node, contents, K::STAMPED, FLUSH_BLOCKS_NODE)?;
@@ -99,12 +101,9 @@ impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
     /// Returns the metric handles, so that the application can record events that the probe cannot
     /// observe. Returns `None` if the probe is [off](Probe::off).
     ///
-    /// From this call on, the application must count the proposals that do not pass through
-    /// [`ProbedRaft::client_write`](super::ProbedRaft::client_write).
+    /// The probe counts the proposals. To count them yourself, use [`writes`](Self::writes).
     pub fn metrics(&self) -> Option<&RaftMetrics> {
-        let shared = self.shared.as_ref()?;
-        shared.direct_writes.leave_counting_to_the_application();
-        Some(&shared.replica.registration.series.raft)
+        self.shared.as_ref().map(|shared| &shared.replica.registration.series.raft)
     }
 
     /// Returns a handle that reports how the application answers its clients.
@@ -138,8 +137,8 @@ impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
         }
     }
 
-    /// Returns a timer for a log that makes entries durable after `append` has returned. See
-    /// [`ProbedLog::times_itself`](super::ProbedLog::times_itself).
+    /// Returns a timer for a log that makes entries durable after `append` has returned. From
+    /// the timer's first use on, the log's wrapper does not time appends.
     pub fn append_timer(&self) -> AppendTimer {
         AppendTimer::new(self.shared.as_ref().map(|shared| shared.flushes.clone()))
     }

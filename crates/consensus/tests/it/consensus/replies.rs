@@ -115,7 +115,7 @@ fn failures_on_a_follower_page_and_its_redirects_do_not() {
 #[test]
 fn a_future_outlives_its_handle() {
     fn call(requests: &Requests) -> impl Future<Output = u64> + Send + use<> {
-        requests.write_async::<u64>(async { 1 }, |_| Reply::Served)
+        requests.write_async(async { 1 }, |_| Reply::Served)
     }
     let future = call(&Probe::register(&tachometer::Registry::new()).unwrap().requests());
     assert_eq!(pin!(future).poll(&mut Context::from_waker(Waker::noop())), Poll::Ready(1));

@@ -4,22 +4,13 @@
 use super::TIMEOUT;
 use super::network::Switchboard;
 use super::store::{Log, Machine, Types};
-use openraft::{Config, Raft, RaftTypeConfig};
+use openraft::{Config, Raft};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tachometer::Registry;
 use tachometer::facade::consensus::Groups;
-use tachometer::facade::openraft::{Contents, Probe, ProbedRaft};
+use tachometer::facade::openraft::Probe;
 use test_support::manual_engine;
-
-/// Calls `Probe::follow` with the trait bounds of tachometer's first release. This fails to compile
-/// if the method gains a bound.
-fn follow<C: RaftTypeConfig, K: Contents<C>>(
-    probe: &Probe<C, K>,
-    raft: Raft<C>,
-) -> ProbedRaft<C, K> {
-    probe.follow(raft)
-}
 
 #[tokio::test]
 async fn two_probes_of_one_node_count_its_commits_once() {
@@ -34,7 +25,7 @@ async fn two_probes_of_one_node_count_its_commits_once() {
     // Follow the node with both probes, and with the first probe twice. Do so outside the runtime:
     // `follow` spawns no task, because the thread that takes a snapshot reads the node's metrics.
     std::thread::scope(|scope| {
-        scope.spawn(|| [0, 1, 0].map(|index| drop(follow(&probes[index], raft.clone()))));
+        scope.spawn(|| [0, 1, 0].map(|index| drop(probes[index].follow(raft.clone()))));
     });
     raft.initialize(BTreeMap::from([(1, ())])).await.unwrap();
     raft.wait(Some(TIMEOUT)).current_leader(1, "elected").await.unwrap();

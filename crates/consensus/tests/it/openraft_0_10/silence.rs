@@ -1,5 +1,4 @@
-//! Tests that a core with nothing to do is told from one that is stuck. `.ci/openraft-alpha` also runs
-//! this file, with the pre-release.
+//! Tests that a core with nothing to do is told from one that is stuck.
 
 use super::network::Node;
 use super::store::{Fault, Parts};

@@ -84,7 +84,6 @@ impl Version for V0_9 {
         let probe = handle.with(|node| node.probe.clone());
         let timer = setup.writes_in_background.then(|| probe.append_timer());
         let log = probe.log(Log { handle: handle.clone(), timer });
-        let log = if setup.writes_in_background { log.times_itself() } else { log };
         // This link only serves as the factory. `new_client` sets the real target.
         let network = probe.network(Link { handle: handle.clone(), target: 0 });
         let config = Arc::new(config.validate().unwrap());
