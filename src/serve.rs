@@ -32,9 +32,6 @@
 //! An application that already has an HTTP server can serve the same endpoints from it, using a
 //! [`Responder`] or, with the `axum` feature, a router.
 
-#[cfg(feature = "backend")]
-#[doc(inline)]
-pub use tachometer_serve::backend;
 #[cfg(feature = "promql")]
 #[doc(inline)]
 pub use tachometer_serve::rate_window;

@@ -128,7 +128,7 @@ impl Monitor {
         inner.stop();
         let last_snapshot = inner.engine().stop();
         let promotions = self.promotions.as_deref();
-        let mut facts = report::facts_with(&last_snapshot, usage, promotions);
+        let mut facts = report::facts(&last_snapshot, usage, promotions);
         if let Some(history) = inner.history()
             && let Some(rules) = inner.rules()
         {
@@ -139,7 +139,7 @@ impl Monitor {
         if let Some(pusher) = inner.pusher() {
             facts.extend(report::push_facts(&pusher.stop()));
         }
-        let distributions = report::distributions_with(&last_snapshot, rows, promotions);
+        let distributions = report::distributions(&last_snapshot, rows, promotions);
         Measurements { distributions, engine: facts }
     }
 }

@@ -104,7 +104,7 @@ fn add(total: &mut Option<Arc<HistogramSnapshot>>, part: &Arc<HistogramSnapshot>
 mod tests {
     use super::*;
     use crate::monitor::EngineUsage;
-    use crate::report::{facts, facts_with};
+    use crate::report::facts;
     use tachometer::{ManualClock, Registry};
 
     #[test]
@@ -137,8 +137,8 @@ mod tests {
             assert_eq!([count(), count(), count()], [expected; 3]);
         }
         let usage = EngineUsage { cpu_time: None, wall_time: Duration::from_secs(1) };
-        let values = &facts_with(&engine.snapshot(), usage, Some(&promotions))[0];
+        let values = &facts(&engine.snapshot(), usage, Some(&promotions))[0];
         assert_eq!((&*values.name, &*values.value), ("values in histograms", "6"));
-        assert_eq!(facts(&engine.snapshot(), usage)[0].value, "0", "the snapshot lacks them");
+        assert_eq!(facts(&engine.snapshot(), usage, None)[0].value, "0", "the snapshot lacks them");
     }
 }

@@ -18,13 +18,9 @@ use crate::text::{format_duration, format_integer, format_mebibytes};
 /// the labels that select the histogram's series.
 pub type RowSpec = (&'static str, &'static str, &'static [(&'static str, &'static str)]);
 
-/// Returns the non-empty distributions of a run, merged across replicas.
-pub fn distributions(snapshot: &Snapshot, rows: &[RowSpec]) -> Vec<Distribution> {
-    distributions_with(snapshot, rows, None)
-}
-
-/// Like [`distributions`], including the `promotions` that have ended.
-pub(crate) fn distributions_with(
+/// Returns the non-empty distributions of a run, merged across replicas. They include the
+/// `promotions` that have ended.
+pub(crate) fn distributions(
     snapshot: &Snapshot,
     rows: &[RowSpec],
     promotions: Option<&Promotions>,
@@ -71,13 +67,8 @@ pub fn p99(earlier: &Snapshot, later: &Snapshot, histogram: &str) -> Option<Dura
     later.since(earlier).histogram(histogram).ok()?.quantile_duration(0.99)
 }
 
-/// Summarizes the engine's self-monitoring metrics.
-pub fn facts(snapshot: &Snapshot, usage: EngineUsage) -> Vec<Fact> {
-    facts_with(snapshot, usage, None)
-}
-
-/// Like [`facts`], including the `promotions` that have ended.
-pub(crate) fn facts_with(
+/// Summarizes the engine's self-monitoring metrics, including the `promotions` that have ended.
+pub(crate) fn facts(
     snapshot: &Snapshot,
     usage: EngineUsage,
     promotions: Option<&Promotions>,

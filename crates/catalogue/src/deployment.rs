@@ -22,6 +22,7 @@ use tachometer_engine::{Counter, Family, Gauge, Histogram, Unit, bundle};
 // After `=>`, methods of `declare::Series` set up each metric's dashboard panel and alerts.
 bundle! {
     /// Replica and request metrics for deployments.
+    #[non_exhaustive]
     pub struct DeploymentMetrics("deployment_", "Deployments") {
         /// Running replicas.
         pub replica_count: Family<Gauge, 1> = "replica_count", keys(["deployment_id"])
@@ -67,6 +68,7 @@ bundle! {
 
 /// The handles for one deployment. Created by [`DeploymentMetrics::deployment`].
 #[derive(Clone, Debug)]
+#[non_exhaustive]
 pub struct DeploymentHandles {
     /// The number of running replicas.
     pub replicas: Gauge,

@@ -75,6 +75,7 @@ use tachometer_engine::{
 
 labels! {
     /// The result of validating an event against its schema.
+    #[non_exhaustive]
     pub enum Validation("result") {
         /// The event matches its schema.
         Valid = "valid",
@@ -120,6 +121,7 @@ fn ingestion_failures() -> String {
 // takes a PromQL query and a legend, which may be empty.
 bundle! {
     /// Metrics of an event store.
+    #[non_exhaustive]
     pub struct EventStoreMetrics("allsource_", "Event store"; beside RouteMetrics, EventStoreConditionMetrics) {
         "Ingestion":
         /// Events ingested.
@@ -369,6 +371,7 @@ bundle! {
 
 bundle! {
     /// Metrics of an event store's control plane.
+    #[non_exhaustive]
     pub struct ControlPlaneMetrics("allsource_", "Event store control plane"; beside RouteMetrics) {
         "HTTP":
         /// Completed HTTP requests to the control plane, by method, route and status.
@@ -400,6 +403,7 @@ bundle! {
 
 /// The handles for one projection. Created by [`EventStoreMetrics::projection`].
 #[derive(Clone, Debug)]
+#[non_exhaustive]
 pub struct ProjectionMetrics {
     /// The number of events processed.
     pub events_processed: Counter,
@@ -411,6 +415,7 @@ pub struct ProjectionMetrics {
 
 /// The handles for one pipeline. Created by [`EventStoreMetrics::pipeline`].
 #[derive(Clone, Debug)]
+#[non_exhaustive]
 pub struct PipelineMetrics {
     /// The number of events processed.
     pub events_processed: Counter,
@@ -422,6 +427,7 @@ pub struct PipelineMetrics {
 
 /// The control plane's handles for one core node. Created by [`ControlPlaneMetrics::core_node`].
 #[derive(Clone, Debug)]
+#[non_exhaustive]
 pub struct CoreNodeMetrics {
     /// 1 if the node is healthy, and 0 otherwise.
     pub health_status: Gauge,

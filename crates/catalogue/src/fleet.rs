@@ -84,6 +84,7 @@ fn stale_target() -> String {
 // them.
 bundle! {
     /// The status of a fleet's scrape targets.
+    #[non_exhaustive]
     pub struct FleetMetrics("fleet_", "Fleet") {
         "Targets":
         /// The number of scrape targets.

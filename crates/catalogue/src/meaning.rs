@@ -1,7 +1,7 @@
 //! What the built-in alerts mean to the notifier, Alertmanager, the diagnosis and the setting of
 //! the expected latency. This module is only for the other tachometer crates.
 //!
-//! Programs can construct a `declare::Alert`, so adding a field to it would break them. Each bundle
+//! An alert that is scraped or loaded from a rule file is known only by its name. Each bundle
 //! therefore has a table of meanings beside its alerts. The functions that search the tables are
 //! not `#[inline]`, so that a program has only one copy of the tables.
 

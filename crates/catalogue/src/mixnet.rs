@@ -18,6 +18,7 @@ use tachometer_engine::{Counter, Gauge, Histogram, Unit, bundle};
 // After `=>`, methods of `declare::Series` set up each metric's dashboard panel and alerts.
 bundle! {
     /// Packet metrics of a mixnet node.
+    #[non_exhaustive]
     pub struct MixnetMetrics("betanet_", "Mixnet") {
         /// Packets that were mixed and forwarded.
         pub packets_processed: Counter = "packets_processed_total"

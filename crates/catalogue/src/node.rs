@@ -37,6 +37,7 @@ fn as_fraction(metric: &str) -> String {
 // After `=>`, methods of `declare::Series` set up each metric's dashboard panel and alerts.
 bundle! {
     /// Resource usage of nodes.
+    #[non_exhaustive]
     pub struct NodeMetrics("node_", "Nodes") {
         /// Fraction of the node's CPU capacity in use, from 0 to 1.
         pub cpu_usage: Family<Gauge, 1> = "cpu_usage", keys(["node_id"])

@@ -24,6 +24,7 @@ labels! {
 // takes a PromQL query and a legend, which may be empty.
 bundle! {
     /// Resource usage of a process.
+    #[non_exhaustive]
     pub struct ProcessMetrics("process_", "Process") {
         "CPU":
         /// User and system CPU time spent.

@@ -16,6 +16,7 @@ use tachometer_engine::{Gauge, Unit, bundle};
 // After `=>`, methods of `declare::Series` set up each metric's dashboard panel and alerts.
 bundle! {
     /// Size and uptime of the whole system.
+    #[non_exhaustive]
     pub struct SystemMetrics("system_", "System") {
         /// Time since the system started.
         pub uptime: Gauge = "uptime_seconds", unit(Unit::Seconds)

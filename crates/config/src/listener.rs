@@ -76,12 +76,12 @@ impl ListenerConfig {
     }
 
     /// Returns `true` if TLS is configured.
-    pub fn is_encrypted(&self) -> bool {
+    pub(crate) fn is_encrypted(&self) -> bool {
         self.tls.certificate.is_some()
     }
 
     /// Returns `true` if clients must authenticate.
-    pub fn asks_for_credentials(&self) -> bool {
+    pub(crate) fn asks_for_credentials(&self) -> bool {
         !self.users.is_empty() || !self.bearer_tokens.is_empty()
     }
 

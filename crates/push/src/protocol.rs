@@ -285,7 +285,7 @@ impl<E: Encoder> Page<E> {
     ///
     /// Use this for formats without timestamps, if the server supports such a parameter. A delayed
     /// payload is then stored with the time of its snapshot.
-    pub fn time_in_query(mut self, parameter: &'static str) -> Page<E> {
+    pub(crate) fn time_in_query(mut self, parameter: &'static str) -> Page<E> {
         self.time_parameter = Some(parameter);
         self
     }

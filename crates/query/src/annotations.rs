@@ -16,6 +16,7 @@ const MAX_ANNOTATIONS: usize = 10;
 /// An annotation that Prometheus also produces has the same wording as in Prometheus, and ends with
 /// the position in the query to which it refers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Notes {
     /// Warnings that the result is probably not what was intended.
     pub warnings: Vec<String>,

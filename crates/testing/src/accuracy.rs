@@ -96,6 +96,7 @@ impl Workload {
 
 /// How close a histogram is to a [`Workload`].
 #[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
 pub struct Accuracy {
     /// The number of values, as `(exact, measured)`.
     pub counts: (u64, u64),
@@ -110,6 +111,7 @@ pub struct Accuracy {
 
 /// A comparison of an exact quantile with the measured one.
 #[derive(Clone, Copy, Debug, PartialEq)]
+#[non_exhaustive]
 pub struct QuantileError {
     /// The quantile, 0 to 1.
     pub q: f64,

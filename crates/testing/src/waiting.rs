@@ -74,6 +74,7 @@ pub fn try_wait_until<T: Debug>(
 
 /// The error returned when a wait times out. It contains the values seen while waiting.
 #[derive(Clone, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Waited {
     /// The condition, as the caller described it.
     pub what: String,

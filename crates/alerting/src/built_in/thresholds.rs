@@ -166,7 +166,8 @@ impl AlertConfig {
 
     /// Returns the `declared` alert with the name and the value of `limit`.
     fn derive(&self, &Limit { name, value, .. }: &Limit, declared: &Alert) -> Alert {
-        let mut alert = Alert { name, ..declared.clone() };
+        let mut alert = declared.clone();
+        alert.name = name;
         if let Some(severity) = derived(name).and_then(|derived| derived.severity) {
             alert.severity = severity;
         }
@@ -180,11 +181,11 @@ impl AlertConfig {
             }
             _ => declared.expression().to_owned(),
         };
-        let condition = match guarded_comparison(&expression, value) {
+        alert.condition = match guarded_comparison(&expression, value) {
             Some(expression) => Condition::Any { expression },
             None => Condition::Beyond { expression, bound: Bound::Above(value) },
         };
-        Alert { condition, ..alert }
+        alert
     }
 
     /// Moves the limits of the bundles' alerts in `files` to the thresholds. Alerts on safety, and those

@@ -64,6 +64,7 @@ impl Default for RuleSettings {
 
 /// Evaluation statistics for one rule.
 #[derive(Clone, Debug, Default, PartialEq)]
+#[non_exhaustive]
 pub struct RuleStatus {
     /// The number of evaluations.
     pub evaluations: u64,
@@ -92,6 +93,7 @@ impl RuleStatus {
 
 /// The result of one evaluation of all groups that were due.
 #[derive(Clone, Debug, Default, PartialEq)]
+#[non_exhaustive]
 pub struct Evaluation {
     /// The alert state changes, in order.
     pub transitions: Vec<Transition>,

@@ -8,6 +8,7 @@ pub struct RuleErrors(pub Vec<RuleError>);
 
 /// An error in a rule file.
 #[derive(Clone, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct RuleError {
     /// The file name that the caller provided.
     pub file: String,

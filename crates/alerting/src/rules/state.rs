@@ -60,6 +60,7 @@ struct SavedSilence {
 
 /// A summary of what [`Rules::restore`] restored.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Restored {
     /// The number of alerts restored.
     pub alerts: usize,

@@ -12,6 +12,7 @@ use tachometer_support::late::STALE_AGE;
 // takes a PromQL query and a legend, which may be empty.
 bundle! {
     /// Consensus metrics of a HotStuff-2 replica: blocks, views, votes and violations.
+    #[non_exhaustive]
     pub struct ConsensusMetrics("hotstuff_", "HotStuff-2 consensus"; beside ParticipationMetrics) {
         "Blocks":
         /// Blocks that this replica proposed as leader.

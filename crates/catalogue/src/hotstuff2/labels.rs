@@ -7,6 +7,7 @@ use tachometer_engine::labels;
 
 labels! {
     /// The reason for a view change.
+    #[non_exhaustive]
     pub enum ViewChange("reason") {
         /// The view timed out before a block was certified.
         Timeout = "timeout",
@@ -19,6 +20,7 @@ labels! {
     }
 
     /// The phase that a vote belongs to.
+    #[non_exhaustive]
     pub enum VotePhase("phase") {
         /// A vote in the pipelined protocol, where one vote counts for all phases.
         Generic = "generic",
@@ -33,6 +35,7 @@ labels! {
     }
 
     /// How safety was violated.
+    #[non_exhaustive]
     pub enum SafetyViolation("kind") {
         /// Two blocks were committed at one height, or a committed block does not extend the last.
         ConflictingCommit = "conflicting_commit",
@@ -45,6 +48,7 @@ labels! {
     }
 
     /// How a validator misbehaved.
+    #[non_exhaustive]
     pub enum ByzantineBehavior("kind") {
         /// The validator proposed, or voted for, two blocks in one view.
         Equivocation = "equivocation",
@@ -62,6 +66,7 @@ labels! {
     }
 
     /// The kind of a message.
+    #[non_exhaustive]
     pub enum Message("kind") {
         /// A block.
         Proposal = "proposal",
@@ -92,6 +97,7 @@ labels! {
     }
 
     /// Why a peer is no longer connected.
+    #[non_exhaustive]
     pub enum Disconnection("reason") {
         /// Either side closed the connection.
         Closed = "closed",
@@ -106,6 +112,7 @@ labels! {
     }
 
     /// Why a connection to a peer failed.
+    #[non_exhaustive]
     pub enum ConnectionError("error") {
         /// The attempt timed out.
         Timeout = "timeout",
@@ -120,6 +127,7 @@ labels! {
     }
 
     /// The kind of a storage operation.
+    #[non_exhaustive]
     pub enum StorageOperation("op") {
         /// Look up a key.
         Read = "read",
@@ -138,6 +146,7 @@ labels! {
     }
 
     /// The kind of data stored under a key.
+    #[non_exhaustive]
     pub enum KeyType("key_type") {
         /// A block, or a part of it.
         Block = "block",

@@ -98,6 +98,7 @@ pub(crate) const PATTERNS: &[Pattern] = &[("HotStuff*", Topic::Chain, None)];
 
 /// All metrics of one HotStuff-2 replica. See the module documentation for an example.
 #[derive(Clone, Debug)]
+#[non_exhaustive]
 pub struct HotStuffMetrics {
     /// Blocks, views, votes and violations.
     pub consensus: ConsensusMetrics,
@@ -195,12 +196,6 @@ impl HotStuffMetrics {
     #[inline]
     pub fn forget_peer(&self, peer: &str) {
         self.network.forget("peer", peer);
-    }
-
-    /// Like [`forget_peer`](HotStuffMetrics::forget_peer), but removes the series of a validator.
-    #[inline]
-    pub fn forget_validator(&self, validator: &str) {
-        self.consensus.forget("validator", validator);
     }
 
     /// Returns the handles for a validator. Its series have the same lifetime rules as those of a

@@ -11,6 +11,7 @@ use tachometer_engine::{Counter, EnumFamily, Family, Gauge, Histogram, Unit, bun
 // takes a PromQL query and a legend, which may be empty.
 bundle! {
     /// Network metrics of a HotStuff-2 replica.
+    #[non_exhaustive]
     pub struct NetworkMetrics("hotstuff_", "HotStuff-2 network"; beside ConsensusMetrics, ParticipationMetrics) {
         "Messages":
         /// Messages submitted for sending, including those that were lost, by kind and peer.

@@ -12,6 +12,7 @@ use tachometer_engine::{Counter, Histogram, Unit, bundle};
 bundle! {
     /// Latency and throughput of a HotStuff-2 replica. For the CPU, memory, disk and network usage
     /// of its process, see the `process_*` series that `facade::process` records.
+    #[non_exhaustive]
     pub struct PerformanceMetrics(
         "hotstuff_", "HotStuff-2 performance"; beside ConsensusMetrics, NetworkMetrics, StorageMetrics
     ) {

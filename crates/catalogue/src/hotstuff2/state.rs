@@ -9,6 +9,7 @@ use tachometer_engine::{Counter, EnumFamily, Gauge, Histogram, Unit, bundle};
 // takes a PromQL query and a legend, which may be empty.
 bundle! {
     /// State machine metrics of a HotStuff-2 replica.
+    #[non_exhaustive]
     pub struct StateMetrics("hotstuff_", "HotStuff-2 state") {
         "Transitions":
         /// Blocks applied to the state.

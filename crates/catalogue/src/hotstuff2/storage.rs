@@ -10,6 +10,7 @@ use tachometer_engine::{Counter, EnumFamily, Gauge, Histogram, Unit, bundle};
 // takes a PromQL query and a legend, which may be empty.
 bundle! {
     /// Storage metrics of a HotStuff-2 replica.
+    #[non_exhaustive]
     pub struct StorageMetrics("hotstuff_", "HotStuff-2 storage") {
         "Operations":
         /// Operations on stored keys, by result.

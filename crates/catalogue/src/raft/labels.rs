@@ -4,6 +4,7 @@ use tachometer_engine::labels;
 
 labels! {
     /// The result of an election.
+    #[non_exhaustive]
     pub enum ElectionResult("result") {
         /// The candidate became leader.
         Won = "won",
@@ -35,6 +36,7 @@ labels! {
     }
 
     /// What made a node take a snapshot.
+    #[non_exhaustive]
     pub enum SnapshotTrigger("trigger") {
         /// The log grew past its limit.
         Size = "size",
@@ -63,6 +65,7 @@ labels! {
     }
 
     /// Why a call failed.
+    #[non_exhaustive]
     pub enum RpcError("error") {
         /// The call timed out.
         Timeout = "timeout",
@@ -75,6 +78,7 @@ labels! {
     }
 
     /// Why a follower rejected entries.
+    #[non_exhaustive]
     pub enum Rejection("reason") {
         /// The sender's term is out of date.
         StaleTerm = "stale_term",
@@ -83,6 +87,7 @@ labels! {
     }
 
     /// A membership change.
+    #[non_exhaustive]
     pub enum ConfigChange("change") {
         /// A node was added, or a learner was promoted to voter.
         AddNode = "add_node",

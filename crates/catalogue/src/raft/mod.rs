@@ -186,6 +186,7 @@ use tachometer_support::late::STALE_AGE;
 // - An alert's `hold` is how long its condition must be true before the alert fires.
 bundle! {
     /// Metrics of one replica of a Raft group.
+    #[non_exhaustive]
     pub struct RaftMetrics("raft_", "Raft"; beside RaftConditionMetrics, counts::CountRules) {
         "Node and cluster":
         /// Role of each node: 0 none, 1 leader, 2 candidate, 3 follower, 4 learner.

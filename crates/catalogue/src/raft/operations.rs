@@ -7,6 +7,7 @@ use tachometer_engine::{Combine, Counter, EnumFamily, Family, Gauge, Histogram, 
 // After `=>`, methods of `declare::Series` set up each metric's dashboard panel and alerts.
 bundle! {
     /// The writes of one replica of a Raft group by stage, and the operations that it has not finished.
+    #[non_exhaustive]
     pub struct RaftOperationMetrics("raft_", "Raft operations") {
         "Writes":
         /// Time of a successful write on the leader, with one value for each command. It begins at

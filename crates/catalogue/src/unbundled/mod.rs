@@ -86,6 +86,8 @@ impl Declaration {
     /// Returns the alert for each series of `expression` that crosses `bound`.
     #[inline]
     pub fn when_beyond(&self, expression: String, bound: Bound) -> Alert {
-        Alert { condition: Condition::Beyond { expression, bound }, ..self.when("") }
+        let mut alert = self.when("");
+        alert.condition = Condition::Beyond { expression, bound };
+        alert
     }
 }

@@ -96,8 +96,7 @@ impl Roles {
     ///
     /// The list's contents are the only way to tell what it is for. A bundle's rule arrives as the
     /// text of `declare::Alert::expression`, which programs may pass to Prometheus, so it can hold
-    /// no placeholder. Nor can that released struct gain a field, because programs may construct
-    /// it.
+    /// no placeholder.
     pub fn apply(&self, grouping: &mut Grouping) {
         let has = |names: &[String], label: &str| names.iter().any(|name| name == label);
         // Do not require `region`. The list for a chain lacks it, because a chain may have a

@@ -295,6 +295,7 @@ impl Planner {
 
 /// The CPU usage of the engine's threads, and the throttling in effect.
 #[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
 pub struct CpuUsage {
     /// The CPU budget, as a fraction of one CPU.
     pub budget: Option<f64>,

@@ -12,6 +12,7 @@ use tachometer_kernel::sync::reentrancy::BusyMutexGuard;
 
 crate::labels! {
     /// A part of the memory budget.
+    #[non_exhaustive]
     pub enum MemoryPart("part") {
         /// Histories.
         History = "history",
@@ -267,6 +268,7 @@ impl Drop for Reservation {
 
 /// The current memory usage and its limits.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct MemoryUsage {
     /// The limit for all parts together, in bytes.
     pub limit: usize,

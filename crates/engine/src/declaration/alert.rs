@@ -27,6 +27,7 @@ pub enum Condition {
 /// An alert of a bundle. See the [module documentation](crate::declare) for an example.
 #[derive(Clone, Debug, PartialEq)]
 #[must_use = "an alert has no effect until it is added to a declaration"]
+#[non_exhaustive]
 pub struct Alert {
     /// The alert's name, such as `RaftNoLeader`.
     pub name: &'static str,

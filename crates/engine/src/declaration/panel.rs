@@ -42,6 +42,7 @@ pub enum PanelUnit {
 
 /// An additional panel of a series, for expressions whose unit differs from the main panel's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Apart {
     /// The title.
     pub title: &'static str,

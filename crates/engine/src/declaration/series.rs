@@ -322,8 +322,6 @@ impl Series {
     }
 
     crate::setters! {
-        /// Sets the kind of the panel. The default depends on the metric type.
-        drawn_as(kind: PanelKind) => 0.panel_kind;
         /// Sets the unit of the panel. The default depends on the metric's type and unit.
         ///
         /// Put expressions with other units on [separate panels](Series::plots_apart). For alerts,

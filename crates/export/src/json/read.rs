@@ -24,6 +24,7 @@ const FIRST_PASS_BYTES: usize = 32 << 20;
 
 /// A snapshot parsed from JSON. See [`JsonEncoder`](super::JsonEncoder) for an example.
 #[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
 pub struct JsonSnapshot {
     /// The snapshot's sequence number in the process that took it.
     pub generation: u64,
@@ -43,6 +44,7 @@ pub struct JsonSnapshot {
 
 /// A metric in a [`JsonSnapshot`].
 #[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
 pub struct JsonFamily {
     /// The full metric name.
     pub name: String,
@@ -58,6 +60,7 @@ pub struct JsonFamily {
 
 /// A series in a [`JsonSnapshot`].
 #[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
 pub struct JsonSeries {
     /// The labels as name-value pairs, sorted by name.
     pub labels: Vec<(String, String)>,

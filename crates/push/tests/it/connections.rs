@@ -70,6 +70,22 @@ fn wait_for_error(pusher: &Pusher, text: &str) {
 }
 
 #[test]
+fn a_header_follows_its_file() {
+    let key = tools::folder("push-header-file").join("key");
+    std::fs::write(&key, "first\n").unwrap();
+    let (node, server) = (Node::new(), FakeServer::always_ok("127.0.0.1:0"));
+    let pusher = start(&node, text_target(server.url()).header_file("X-Key", &key));
+    node.step(&pusher);
+    server.wait_for(1);
+    std::fs::write(&key, "the second\n").unwrap();
+    node.step(&pusher);
+    server.wait_for(2);
+    let requests = server.requests();
+    let keys = Vec::from_iter(requests.iter().map(|request| request.header("X-Key")));
+    assert_eq!(keys, [Some("first"), Some("the second")]);
+}
+
+#[test]
 #[ignore = "needs openssl"]
 fn nothing_is_lost_while_a_token_and_a_certificate_rotate() {
     let folder = tools::folder("push-rotation");

@@ -43,7 +43,7 @@ const NAMES: &str = "abs absent absent_over_time acos acosh asin asinh atan atan
     ts_of_max_over_time ts_of_min_over_time vector year";
 
 /// The functions that require the experimental dialect. Other functions that are experimental in
-/// Prometheus are always allowed, for compatibility with earlier releases of this crate.
+/// Prometheus are always allowed.
 const EXPERIMENTAL_NAMES: &str =
     "end histogram_quantiles info integral max_of min_of range start start_timestamp step";
 

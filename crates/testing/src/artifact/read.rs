@@ -20,6 +20,7 @@ const FILE_KIND: &str = "run artifact";
 
 /// The report of a run, read from an artifact file.
 #[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
 pub struct Run {
     /// The name of the run.
     pub name: String,
@@ -59,6 +60,7 @@ pub struct Run {
 
 /// The process's memory at one moment of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Reading {
     /// The time since the run started.
     pub at: Duration,
@@ -68,6 +70,7 @@ pub struct Reading {
 
 /// Something that happened in a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Event {
     /// The time since the run started.
     pub at: Duration,

@@ -32,6 +32,7 @@ use tachometer_support::worker::Worker;
 
 /// One evaluation, as an [`EvaluationSubscriber`] receives it.
 #[derive(Debug)]
+#[non_exhaustive]
 pub struct EvaluationEvent<'a> {
     /// The generation (sequence number) of the evaluated snapshot, or `None` if none arrived.
     pub generation: Option<u64>,

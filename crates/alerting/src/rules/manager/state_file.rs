@@ -30,6 +30,7 @@ const VERSION: u32 = 1;
 
 /// The result of loading the state file at startup.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct SavedState {
     /// The numbers of restored items. All are zero if the file was missing or corrupt.
     pub restored: Restored,

@@ -4,6 +4,7 @@ use std::fmt;
 
 /// An invalid setting in a recipe.
 #[derive(Clone, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct RecipeError {
     /// The recipe's alert name, or `alerts` for an `AlertConfig`.
     pub recipe: String,

@@ -65,10 +65,6 @@ use error::SettingError;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// The usual series for [`Recipe::stale_data`]: the engine's snapshot counter. It exists unless
-/// self-monitoring is disabled.
-pub const ENGINE_SERIES: &str = "tachometer_generations_total";
-
 /// A builder for the rules of one kind of alert. See the [module documentation](self).
 #[derive(Clone, Debug, PartialEq)]
 #[must_use = "a recipe has no effect until it is turned into rules: see `Recipe::rules` and `RuleFile::of_recipes`"]

@@ -146,7 +146,7 @@ impl Recipe {
     /// Alerts if the selector `series` has had no sample for longer than `age`. The default
     /// severity is critical.
     ///
-    /// Choose a series that always has samples, such as [`ENGINE_SERIES`](super::ENGINE_SERIES).
+    /// Choose a series that always has samples, such as `tachometer_generations_total`.
     /// `age` must be longer than the sample interval, which is the engine's interval or the
     /// Prometheus scrape interval.
     ///
