@@ -101,8 +101,8 @@ fn notify(engine: &Engine, token: &str) -> Result<(), Box<dyn Error>> {
 
 /// Starts the engine, the listener and the pusher from the configuration file at `path`.
 fn configured(path: &str) -> Result<(), Box<dyn Error>> {
-    let (config, shared) = Config::load_all(Some(path.as_ref()))?; // an error names file, line, key and what was expected
-    shared.apply()?; // the process-wide sections, such as [budget]
+    let config = Config::load(Some(path.as_ref()))?; // an error names file, line, key and what was expected
+    config.apply_process_wide()?; // sections such as [process] and [budget]
     config.recording.apply(Registry::global())?; // call this before registering any metric
     Budget::new().memory(256 << 20).processor(0.05).apply()?; // or [budget] in a configuration
     let engine = config.engine.builder().start()?;
@@ -114,7 +114,7 @@ fn configured(path: &str) -> Result<(), Box<dyn Error>> {
 /// Prints a rule file with the configured alert thresholds and two further recipes. A recipe is a
 /// builder for a common kind of alerting rule.
 fn thresholds(path: &str) -> Result<(), Box<dyn Error>> {
-    let (config, _shared) = Config::load_all(Some(path.as_ref()))?;
+    let config = Config::load(Some(path.as_ref()))?;
     let ten_minutes = Duration::from_secs(600);
     let mut recipes = config.alerts.recipes()?;
     let queue = Anomaly::of("hotstuff_message_queue_length", ten_minutes);

@@ -291,8 +291,8 @@ pub fn run(
         nodes.push(raw_node(id, election_ticks, logs.get(group))?);
     }
     let resident_before = resident_bytes();
-    let (config, shared) = tachometer::config::Config::parse_all(settings)?;
-    let monitor = Monitor::builder().config(config, shared).listen(addresses[1]).start()?;
+    let config = tachometer::config::Config::parse(settings)?;
+    let monitor = Monitor::builder().config(config).listen(addresses[1]).start()?;
     let socket = UdpSocket::bind(addresses[0])?;
     let listener = monitor.listener().ok_or("there is no listener")?;
     println!("{} {}", socket.local_addr()?, listener.local_addr());

@@ -147,9 +147,9 @@ impl Run {
     fn start(groups: usize, workload: Workload) -> Result<Run> {
         let Workload { busy, rest, has_requests, is_real, .. } = workload;
         let resident_before = resident_bytes() as f64;
-        let (mut config, shared) = Config::load_all(None)?;
+        let mut config = Config::load(None)?;
         config.engine.interval = workload.interval.unwrap_or(config.engine.interval);
-        let mut builder = Monitor::builder().config(config, shared).listen("127.0.0.1:0");
+        let mut builder = Monitor::builder().config(config).listen("127.0.0.1:0");
         let clock = (!is_real).then(|| ManualClock::at(START_UNIX_TIME));
         if let Some(clock) = &clock {
             builder = builder.manual(clock).process_metrics(false);

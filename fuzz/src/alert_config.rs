@@ -131,23 +131,23 @@ impl Thresholds {
             self.durations_us[i].map(|micros| Span(Duration::from_micros(micros.into())))
         };
         let consensus = if self.is_raft { ConsensusKind::Raft } else { ConsensusKind::Hotstuff2 };
-        AlertConfig {
-            consensus,
-            prefix: self.prefix.clone(),
-            max_block_time: span(0),
-            network_latency: span(1),
-            stale_data: span(2),
-            view_change_rate: self.numbers[0],
-            min_throughput: self.numbers[1],
-            peer_disconnect_rate: self.numbers[2],
-            message_loss_rate: self.numbers[3],
-            cpu: self.numbers[4],
-            memory: self.numbers[5],
-            disk: self.numbers[6],
-            byzantine_rate: self.numbers[7],
-            safety_violations: self.counts[0],
-            liveness_timeouts: self.counts[1],
-        }
+        let mut config = AlertConfig::default();
+        config.consensus = consensus;
+        config.prefix = self.prefix.clone();
+        config.max_block_time = span(0);
+        config.network_latency = span(1);
+        config.stale_data = span(2);
+        config.view_change_rate = self.numbers[0];
+        config.min_throughput = self.numbers[1];
+        config.peer_disconnect_rate = self.numbers[2];
+        config.message_loss_rate = self.numbers[3];
+        config.cpu = self.numbers[4];
+        config.memory = self.numbers[5];
+        config.disk = self.numbers[6];
+        config.byzantine_rate = self.numbers[7];
+        config.safety_violations = self.counts[0];
+        config.liveness_timeouts = self.counts[1];
+        config
     }
 
     /// Returns the number of thresholds that are set.

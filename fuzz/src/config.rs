@@ -271,15 +271,15 @@ fn has_secret_label(config: &Config) -> bool {
 /// Runs one input.
 pub fn run(plan: &Plan) {
     let text: String = plan.lines.iter().map(|line| line.render() + "\n").collect();
-    match Config::parse_all(&text) {
+    match Config::parse(&text) {
         // Skip this input: label values are never redacted, even in a label named `password`.
-        Ok((config, _)) if has_secret_label(&config) => return,
-        Ok((config, _)) => {
+        Ok(config) if has_secret_label(&config) => return,
+        Ok(config) => {
             let serialized = toml::to_string(&config).expect("a parsed configuration serializes");
             for output in [&serialized, &config.description(), &format!("{config:?}")] {
                 assert_no_secret(output);
             }
-            let (reparsed, _) = Config::parse_all(&serialized).expect(&serialized);
+            let reparsed = Config::parse(&serialized).expect(&serialized);
             assert_eq!(
                 toml::to_string(&reparsed).expect("a parsed configuration serializes"),
                 serialized

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use tachometer_alerting::health::Health;
 use tachometer_alerting::notify::{Handler, Log, Notifier};
 use tachometer_alerting::rules::{RuleFile, RuleObserver};
-use tachometer_config::{Config, SharedConfig};
+use tachometer_config::Config;
 use tachometer_engine::{Engine, Error};
 use tachometer_history::History;
 use tachometer_query::Source;
@@ -52,7 +52,6 @@ impl Alerting {
     /// Starts the history, the notifier and the rules. Returns `None` if the history is disabled.
     pub(super) fn start(
         config: &Config,
-        shared: &SharedConfig,
         options: AlertingOptions,
         engine: &Engine,
         health: &Health,
@@ -70,23 +69,22 @@ impl Alerting {
             handlers.push(("log".to_owned(), Log::new().into()));
         }
 
-        let notifier =
-            start_notifier(config, shared, handlers, engine).map_err(in_section("notify"))?;
+        let notifier = start_notifier(config, handlers, engine).map_err(in_section("notify"))?;
         observers.push(Arc::new(health.clone()));
         observers.extend(notifier.clone().map(|notifier| notifier as Arc<dyn RuleObserver>));
 
         let in_rules = in_section("rules");
         // Hash the rule files before loading them, so that a change in between causes a reload.
         let fingerprint = Fingerprint::read(&config.rules);
-        let evaluates_built_in = shared.keep_built_in || config.rules.files.is_empty();
+        let evaluates_built_in = config.rules.keep_built_in || config.rules.files.is_empty();
         let mut parts = RuleParts {
             files: config.rules.load().map_err(&in_rules)?,
             alerts: config.alerts.clone(),
             thresholds: config.threshold_rules().map_err(&in_rules)?,
             app_files,
             replaces_built_in: !evaluates_built_in,
-            label_roles: shared.label_roles.clone(),
-            expected_latency: shared.expected_latency.map(|latency| latency.0),
+            label_roles: config.rules.label_roles.clone(),
+            expected_latency: config.rules.expected_latency.map(|latency| latency.0),
             ..RuleParts::default()
         };
 
@@ -97,11 +95,7 @@ impl Alerting {
             let bundle_files = bundle_rules.as_mut().map(BundleRules::files);
             parts.built_in = default_files.or(bundle_files).unwrap_or_default();
         }
-        let mut builder = config
-            .rules
-            .builder()
-            .files(parts.combine(health))
-            .external_labels(&shared.external_labels);
+        let mut builder = config.rules.builder().files(parts.combine(health));
         for observer in observers {
             builder = builder.observer(observer);
         }
@@ -129,19 +123,15 @@ impl Alerting {
 /// Starts a notifier with the configured handlers and `handlers`. Returns `None` if there are none.
 fn start_notifier(
     config: &Config,
-    shared: &SharedConfig,
     handlers: Vec<(String, Handler)>,
     engine: &Engine,
 ) -> Result<Option<Arc<Notifier>>, Error> {
     if config.notify.is_empty() && handlers.is_empty() {
         return Ok(None);
     }
-    let mut builder = config.notifier(engine)?.unwrap_or_else(|| Notifier::builder(engine));
+    let mut builder = config.notifier_builder(engine)?;
     for (name, handler) in handlers {
         builder = builder.handler(name, handler);
-    }
-    for (name, value) in &shared.external_labels {
-        builder = builder.external_label(name, value);
     }
     Ok(Some(Arc::new(builder.start()?)))
 }

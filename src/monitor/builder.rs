@@ -12,7 +12,7 @@ use tachometer_alerting::health::HealthBuilder;
 use tachometer_alerting::notify::Handler;
 use tachometer_alerting::rules::{RuleFile, RuleObserver};
 use tachometer_catalogue::raft::rows::group_directory;
-use tachometer_config::{Config, SharedConfig};
+use tachometer_config::Config;
 use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_engine::{ManualClock, Peaks, Registry, Worst};
 use tachometer_support::sync::Mutex;
@@ -21,7 +21,7 @@ use tachometer_support::sync::Mutex;
 enum ConfigSource {
     /// Read from the environment, and from a file if one is given.
     Environment(Option<PathBuf>),
-    Explicit(Box<(Config, SharedConfig)>),
+    Explicit(Box<Config>),
 }
 
 /// Configures a [`Monitor`].
@@ -89,11 +89,11 @@ impl MonitorBuilder {
         self
     }
 
-    /// Uses these settings, for example those from [`Config::load_all`] after command-line flags
+    /// Uses these settings, for example those from [`Config::load`] after command-line flags
     /// have changed them. The environment is not read. Replaces an earlier
     /// [`config_file`](Self::config_file).
-    pub fn config(mut self, config: Config, shared: SharedConfig) -> Self {
-        self.config_source = ConfigSource::Explicit(Box::new((config, shared)));
+    pub fn config(mut self, config: Config) -> Self {
+        self.config_source = ConfigSource::Explicit(Box::new(config));
         self
     }
 
@@ -215,21 +215,20 @@ impl MonitorBuilder {
     /// # Errors
     /// See [`start`](Self::start).
     pub fn start_without_listener(self) -> Result<Monitor, StartError> {
-        let (config, shared) = match self.config_source {
+        let config = match self.config_source {
             ConfigSource::Environment(path) => {
                 Config::load_checked(path.as_deref(), self.address.as_deref())?
             }
-            ConfigSource::Explicit(settings) => {
-                let (mut config, shared) = *settings;
+            ConfigSource::Explicit(mut config) => {
                 config.listener.address = self.address.unwrap_or(config.listener.address);
-                config.check_for_startup(&shared)?;
-                (config, shared)
+                config.check_for_startup()?;
+                *config
             }
         };
 
-        if !shared.enabled {
+        if !config.enabled {
             // These sections also bound the memory of recording, which goes on.
-            apply_to_process(&config, &shared, &self.registry)?;
+            apply_to_process(&config, &self.registry)?;
             return Monitor::disabled(config, &self.registry);
         }
         check_features(&config)?;
@@ -239,7 +238,7 @@ impl MonitorBuilder {
             return Err(invalid_setting("history", "enabled", reason));
         }
 
-        apply_to_process(&config, &shared, &self.registry)?;
+        apply_to_process(&config, &self.registry)?;
         if self.process_metrics
             && let Err(error) = process::register(&self.registry)
         {
@@ -265,22 +264,22 @@ impl MonitorBuilder {
         }
 
         let engine = engine.start().map_err(in_section("engine"))?;
-        group_directory(&self.registry).set_pinned(&shared.pinned_groups);
+        group_directory(&self.registry).set_pinned(&config.groups.pinned);
         let health =
             (self.health)(config.health.builder()).start(&engine).map_err(in_section("health"))?;
         #[cfg(feature = "source")]
         let sources = (config.sources())
             .and_then(|sources| sources.map(|sources| sources.start(&engine)).transpose())
             .map_err(in_section("sources"))?;
-        let alerting = Alerting::start(&config, &shared, self.alerting, &engine, &health)?;
+        let alerting = Alerting::start(&config, self.alerting, &engine, &health)?;
         #[cfg(feature = "push")]
         let pusher = (config.pusher(&engine))
             .and_then(|pusher| pusher.map(|pusher| pusher.start()).transpose())
             .map_err(in_section("targets"))?;
-        if let Some(latency) = shared.expected_latency {
+        if let Some(latency) = config.rules.expected_latency {
             canary::expect_latency(&self.registry, latency.0);
         }
-        let canaries = shared.start_canaries(&self.registry).map_err(in_section("canary"))?;
+        let canaries = config.start_canaries(&self.registry).map_err(in_section("canary"))?;
         Ok(Monitor {
             canaries: Mutex::new(canaries),
             listener: None,
@@ -318,15 +317,11 @@ fn check_features(config: &Config) -> Result<(), StartError> {
 
 /// Applies the process-wide sections, which outlive the monitor. Sections with default values are
 /// skipped, because they would undo the application's own settings.
-fn apply_to_process(
-    config: &Config,
-    shared: &SharedConfig,
-    registry: &Registry,
-) -> Result<(), StartError> {
-    config.process.apply().map_err(in_section("process"))?;
+fn apply_to_process(config: &Config, registry: &Registry) -> Result<(), StartError> {
+    // The sections have been checked, so only `[process]` can fail, if it comes too late.
+    config.apply_process_wide().map_err(in_section("process"))?;
     if config.recording.settings() != Default::default() {
         config.recording.apply(registry).map_err(in_section("recording"))?;
     }
-    // `apply_changes` applies several sections, which have been checked. Only the budget can fail.
-    shared.apply_changes().map_err(in_section("budget"))
+    Ok(())
 }

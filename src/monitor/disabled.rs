@@ -3,7 +3,7 @@
 use super::Monitor;
 use super::error::{StartError, in_section};
 use tachometer_alerting::health::{Health, set_rules_off};
-use tachometer_config::{Config, HistoryConfig, ListenerConfig};
+use tachometer_config::Config;
 use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_engine::runtime::unix_now;
 use tachometer_engine::{Engine, ManualClock, Registry};
@@ -12,7 +12,7 @@ const NOTICE: &str =
     "monitoring is disabled by `enabled = false`, so nothing is checked, served or exported";
 
 impl Monitor {
-    pub(super) fn disabled(config: Config, registry: &Registry) -> Result<Monitor, StartError> {
+    pub(super) fn disabled(mut config: Config, registry: &Registry) -> Result<Monitor, StartError> {
         // An engine with a manual clock has no thread.
         let clock = ManualClock::at(unix_now());
         let start = |registry: &Registry| {
@@ -30,14 +30,19 @@ impl Monitor {
         set_rules_off(&health, Some(NOTICE));
         log_message(Level::Info, NOTICE);
 
-        let config = Config {
-            process: config.process,
-            engine: config.engine,
-            recording: config.recording,
-            listener: ListenerConfig { enabled: false, ..config.listener },
-            history: HistoryConfig { enabled: false, ..HistoryConfig::default() },
-            ..Config::default()
-        };
+        // `Monitor::config` returns the settings in effect, so remove all that was not started.
+        config.listener.enabled = false;
+        config.history = Default::default();
+        config.history.enabled = false;
+        config.rules = Default::default();
+        config.alerts = Default::default();
+        config.health = Default::default();
+        config.groups = Default::default();
+        config.push = Default::default();
+        config.notify.clear();
+        config.sources.clear();
+        config.canary.clear();
+        config.targets.clear();
         Ok(Monitor {
             canaries: Default::default(),
             listener: None,

@@ -8,7 +8,7 @@ use clap::Args;
 use clap::builder::ArgPredicate;
 use tachometer::Backend;
 use tachometer::backend::BackendError;
-use tachometer::config::{BackendFlags, Config, HistoryConfig, Secret, SharedConfig, Span};
+use tachometer::config::{BackendFlags, Config, HistoryConfig, Secret, Span};
 
 use crate::terminal::escape;
 
@@ -101,21 +101,21 @@ impl Access {
     ///
     /// Fails if a file cannot be read, or a setting is invalid.
     pub fn backend(&self, url: Option<&str>) -> anyhow::Result<Backend> {
-        client(&self.load(url)?.0)
+        client(&self.load(url)?.history)
     }
 
     /// Returns the settings of the flags and the file, which always have a backend and its timeout.
-    pub(crate) fn load(&self, url: Option<&str>) -> anyhow::Result<(HistoryConfig, SharedConfig)> {
+    pub(crate) fn load(&self, url: Option<&str>) -> anyhow::Result<Config> {
         let mut flags = self.credentials.flags(url);
         flags.default_url = Some(DEFAULT_URL.to_owned());
         // Without a file, the `TACHOMETER_` variables are those of the process that is queried.
-        let (Config { mut history, .. }, shared) = match &self.config {
+        let mut config = match &self.config {
             Some(path) => flags.load(Some(path))?,
-            None => (flags.alone().context(FLAGS_AS_KEYS)?, SharedConfig::default()),
+            None => flags.alone().context(FLAGS_AS_KEYS)?,
         };
-        let timeout = self.timeout.map(Span).or(history.backend_time_limit);
-        history.backend_time_limit = timeout.or(Some(Span(DEFAULT_TIMEOUT)));
-        Ok((history, shared))
+        let timeout = self.timeout.map(Span).or(config.history.backend_time_limit);
+        config.history.backend_time_limit = timeout.or(Some(Span(DEFAULT_TIMEOUT)));
+        Ok(config)
     }
 }
 

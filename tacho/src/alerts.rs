@@ -40,7 +40,9 @@ pub fn rule_files(paths: &[PathBuf]) -> anyhow::Result<Option<Vec<RuleFile>>> {
     if is_off(paths) {
         return Ok(Some(Vec::new()));
     }
-    Ok(Some(RulesConfig { files: paths.to_vec(), ..RulesConfig::default() }.load()?))
+    let mut rules = RulesConfig::default();
+    rules.files = paths.to_vec();
+    Ok(Some(rules.load()?))
 }
 
 fn is_off(paths: &[PathBuf]) -> bool {

@@ -21,8 +21,8 @@ impl FromStr for Listen {
         if text == "off" {
             return Ok(Self::Off);
         }
-        let listener = ListenerConfig { address: text.to_owned(), ..ListenerConfig::default() };
-        let config = Config { listener, ..Config::default() };
+        let mut config = Config::default();
+        text.clone_into(&mut config.listener.address);
         config.check().map_err(|error| format!("{}; or `off` to serve nothing", error.reason))?;
         Ok(Self::At(text.to_owned()))
     }

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use tachometer::config::{Config, SharedConfig};
+use tachometer::config::Config;
 use tachometer::rules::RuleFile;
 use tachometer::{Listener, Registry, Snapshot};
 
@@ -41,33 +41,26 @@ pub struct Measurements {
 impl Monitor {
     /// Starts the engine with `built_in_rules`, and serves it at `listen`.
     pub fn start(listen: Listen, built_in_rules: RuleLoader) -> anyhow::Result<Self> {
-        Self::start_configured(
-            &Config::default(),
-            &SharedConfig::default(),
-            Some(listen),
-            None,
-            built_in_rules,
-        )
+        Self::start_configured(&Config::default(), Some(listen), None, built_in_rules)
     }
 
     /// Starts the engine and its components from `config`. `listen` and `rules` override the
     /// configured address and rule files. By default, `built_in_rules` are evaluated too.
     pub fn start_configured(
         config: &Config,
-        shared: &SharedConfig,
         listen: Option<Listen>,
         rules: Option<Vec<RuleFile>>,
         built_in_rules: RuleLoader,
     ) -> anyhow::Result<Self> {
-        let config =
-            Config { listener: listen::settings(listen, &config.listener), ..config.clone() };
+        let mut config = config.clone();
+        config.listener = listen::settings(listen, &config.listener);
         let alerts = Arc::new(Alerts::default());
         let builder =
             tachometer::Monitor::builder().label("cluster", "tacho").observer(alerts.clone());
         let interval = config.engine.interval.0;
         let adapt_to_interval = |file: RuleFile| file.sampled_every(interval);
         let built_in_rules = || Ok(built_in_rules()?.into_iter().map(adapt_to_interval).collect());
-        let mut inner = settings::start(builder, config, shared.clone(), rules, built_in_rules)?;
+        let mut inner = settings::start(builder, config, rules, built_in_rules)?;
         listen::serve(&mut inner, |builder| builder)?;
 
         let Config { listener: settings, history, .. } = inner.config();

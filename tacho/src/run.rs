@@ -61,12 +61,12 @@ pub async fn run<S: System>(args: &S::Args) -> anyhow::Result<Summary> {
     let has_metrics = !flags.no_metrics;
     // Start the monitor first, so that a busy port is reported before the cluster starts. A run
     // without metrics needs no monitor.
-    let (mut config, shared) = settings::load(flags.config.as_deref())?;
+    let mut config = settings::load(flags.config.as_deref())?;
     let rules = alerts::configure_rules(&mut config, &flags.rules)?;
     let monitor = if has_metrics {
         let listen = flags.listen.clone();
         let built_in_rules = args.setup().descriptor.built_in_rules;
-        let monitor = Monitor::start_configured(&config, &shared, listen, rules, built_in_rules)?;
+        let monitor = Monitor::start_configured(&config, listen, rules, built_in_rules)?;
         Some(monitor.following_promotions(S::DESCRIPTOR.summary_rows))
     } else {
         None

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use tachometer::config::{
-    AlertConfig, BackendFlags, Config, HistoryConfig, SharedConfig, Span, service_variables,
+    AlertConfig, BackendFlags, Config, HistoryConfig, Span, service_variables,
 };
 use tachometer::rules::RuleFile;
 use tachometer::{Monitor, MonitorBuilder, Registry};
@@ -26,15 +26,12 @@ pub type RuleLoader = fn() -> anyhow::Result<Vec<RuleFile>>;
 ///
 /// Also applies the sections that affect the whole process, such as `[budget]`. They are applied
 /// here because runs without metrics need them too, and those runs start no monitor.
-pub fn load(file: Option<&Path>) -> anyhow::Result<(Config, SharedConfig)> {
+pub fn load(file: Option<&Path>) -> anyhow::Result<Config> {
     load_with(file, &BackendFlags::default())
 }
 
 /// Like [`load`], with `flags` in place of their keys.
-pub(crate) fn load_with(
-    file: Option<&Path>,
-    flags: &BackendFlags,
-) -> anyhow::Result<(Config, SharedConfig)> {
+pub(crate) fn load_with(file: Option<&Path>, flags: &BackendFlags) -> anyhow::Result<Config> {
     // For a service named `tachometer`, Kubernetes sets variables that look like settings.
     let services = service_variables();
     if !services.is_empty() {
@@ -43,17 +40,9 @@ pub(crate) fn load_with(
             services.join(", ")
         ));
     }
-    let (config, shared) = flags.load(file)?;
-    if let Err(error) = shared.apply() {
-        // The full check reports the same problem with its key. It adds the line if it reads the
-        // file again, which is impossible for a pipe.
-        if file.is_none_or(Path::is_file) && flags.url.is_none() {
-            Config::load_checked(file, None)?;
-        }
-        config.check_for_startup(&shared)?;
-        return Err(error.into());
-    }
-    Ok((config, shared))
+    let config = flags.load(file)?;
+    config.apply_process_wide()?;
+    Ok(config)
 }
 
 /// Starts everything in `config` except the listener, on a registry of its own.
@@ -63,12 +52,11 @@ pub(crate) fn load_with(
 pub fn start(
     mut builder: MonitorBuilder,
     mut config: Config,
-    mut shared: SharedConfig,
     rules: Option<Vec<RuleFile>>,
     built_in_rules: impl FnOnce() -> anyhow::Result<Vec<RuleFile>>,
 ) -> anyhow::Result<Monitor> {
     // Monitoring is what these commands are for, and they may share an application's environment.
-    if !std::mem::replace(&mut shared.enabled, true) {
+    if !std::mem::replace(&mut config.enabled, true) {
         terminal::log_line("`enabled = false` is ignored; it applies to applications");
     }
     if let Some(files) = &rules {
@@ -82,11 +70,10 @@ pub fn start(
             config.alerts = AlertConfig::default();
         }
     }
-    let allows_built_in = allows_built_in(rules.as_deref(), &shared);
+    let allows_built_in = allows_built_in(rules.as_deref(), &config);
     builder = builder.default_rules(if allows_built_in { built_in_rules()? } else { Vec::new() });
     builder = rules.into_iter().flatten().fold(builder, MonitorBuilder::rules);
-    let monitor =
-        builder.registry(&Registry::new()).config(config, shared).start_without_listener()?;
+    let monitor = builder.registry(&Registry::new()).config(config).start_without_listener()?;
     if !allows_built_in {
         set_rules_off(monitor.health(), Some(BUILT_IN_OFF));
     }
@@ -95,8 +82,8 @@ pub fn start(
 }
 
 /// Whether the built-in rules may be evaluated with `rules`, which come from the command line.
-pub(crate) fn allows_built_in(rules: Option<&[RuleFile]>, shared: &SharedConfig) -> bool {
-    rules.is_none_or(|files| shared.keep_built_in && !files.is_empty())
+pub(crate) fn allows_built_in(rules: Option<&[RuleFile]>, config: &Config) -> bool {
+    rules.is_none_or(|files| config.rules.keep_built_in && !files.is_empty())
 }
 
 /// Warns if the query backend (an external server, such as Prometheus) does not respond. This is
@@ -104,7 +91,8 @@ pub(crate) fn allows_built_in(rules: Option<&[RuleFile]>, shared: &SharedConfig)
 fn check_backend(history: &HistoryConfig) -> anyhow::Result<()> {
     let timeout =
         history.backend_time_limit.map_or(PROBE_TIMEOUT, |limit| limit.0.min(PROBE_TIMEOUT));
-    let with_timeout = HistoryConfig { backend_time_limit: Some(Span(timeout)), ..history.clone() };
+    let mut with_timeout = history.clone();
+    with_timeout.backend_time_limit = Some(Span(timeout));
     if let Some(Err(error)) = with_timeout.backend()?.map(|backend| backend.instant("1", None)) {
         terminal::log_line(format_args!("queries are not available yet: {error}"));
     }

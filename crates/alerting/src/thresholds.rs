@@ -20,6 +20,7 @@ use tachometer_support::limits::MAX_ALERT_TIME;
 /// `node_memory_usage` and `node_disk_usage`, which are ratios from 0 to 1.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields, expecting = "a table of thresholds")]
+#[non_exhaustive]
 pub struct AlertConfig {
     /// The consensus protocol whose series the alerts read: `hotstuff2` or `raft`.
     pub consensus: ConsensusKind,

@@ -1,6 +1,6 @@
 //! Lets a command line name the query backend, together with the `backend` keys of `[history]`.
 
-use super::{HistoryConfig, Secret};
+use super::{HistoryConfig, Secret, TargetUrl};
 use std::path::PathBuf;
 
 /// Values that take the place of the keys with their names. This is only for the `tacho` command.
@@ -25,38 +25,36 @@ pub struct BackendFlags {
 impl BackendFlags {
     /// Does nothing unless there is a backend.
     pub(super) fn apply(self, history: &mut HistoryConfig) {
-        let HistoryConfig { backend: Some(url), backend_token, backend_headers, .. } = history
-        else {
+        let url = self.url.map(TargetUrl::new).or(history.backend.take());
+        history.backend = url.or(self.default_url.map(TargetUrl::new));
+        if history.backend.is_none() {
             return;
-        };
-        if let Some(text) = self.url {
-            url.text = text;
         }
-        let keys = &mut *url.connection;
         // A flag also replaces the keys of the other ways to authenticate.
         let is_credential = |name: &String| name.eq_ignore_ascii_case("authorization");
         let is_complete =
             self.token.is_some() || self.headers.iter().any(|(name, _)| is_credential(name));
         if is_complete {
-            (keys.user, keys.password) = (None, None);
+            (history.backend_user, history.backend_password) = (None, None);
         }
         if is_complete || self.user.is_some() {
-            *backend_token = None;
-            backend_headers.retain(|name, _| !is_credential(name));
+            history.backend_token = None;
+            history.backend_headers.retain(|name, _| !is_credential(name));
         }
-        *backend_token = self.token.or(backend_token.take());
-        keys.user = self.user.or(keys.user.take());
-        keys.password = self.password.or(keys.password.take());
-        keys.ca_file = self.ca_file.or(keys.ca_file.take());
-        keys.client_certificate = self.client_certificate.or(keys.client_certificate.take());
-        keys.client_key = self.client_key.or(keys.client_key.take());
+        history.backend_token = self.token.or(history.backend_token.take());
+        history.backend_user = self.user.or(history.backend_user.take());
+        history.backend_password = self.password.or(history.backend_password.take());
+        history.backend_ca_file = self.ca_file.or(history.backend_ca_file.take());
+        history.backend_client_certificate =
+            self.client_certificate.or(history.backend_client_certificate.take());
+        history.backend_client_key = self.client_key.or(history.backend_client_key.take());
         for (name, value) in self.headers {
-            backend_headers.retain(|other, _| !other.eq_ignore_ascii_case(&name));
-            backend_headers.insert(name, value);
+            history.backend_headers.retain(|other, _| !other.eq_ignore_ascii_case(&name));
+            history.backend_headers.insert(name, value);
         }
-        let has_header = backend_headers.keys().any(is_credential);
-        if keys.user.is_none() && !has_header {
-            *backend_token = backend_token.take().or(self.default_token);
+        let has_header = history.backend_headers.keys().any(is_credential);
+        if history.backend_user.is_none() && !has_header {
+            history.backend_token = history.backend_token.take().or(self.default_token);
         }
     }
 

@@ -10,7 +10,7 @@ use super::check::Inputs;
 use super::connection::ConnectionKeys;
 use super::error::KeyError;
 use super::schema::{Table as _, settings};
-use super::{Secret, SharedConfig, Span, TargetUrl};
+use super::{Config, Secret, Span, TargetUrl};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -28,8 +28,8 @@ const KEYS_OF_COMMANDS: [&str; 6] =
     ["command", "expected_text", "interval", "timeout", "latency", "labels"];
 
 settings! {
-    /// A `[canary.NAME]` section.
-    pub(crate) struct CanaryConfig {
+    /// A `[canary.NAME]` section: a request that a `Monitor` makes as a client would (feature `start`).
+    pub struct CanaryConfig {
         /// The same resource on each server. An attempt begins with the URL that last served, and tries
         /// the others until one responds with a status of 2xx.
         pub urls: Vec<TargetUrl>,
@@ -69,25 +69,19 @@ settings! {
     }
 }
 
-impl SharedConfig {
-    /// Whether a canary is configured. This is for `tacho fleet`, and is not part of the public API.
-    #[doc(hidden)]
-    pub fn has_canaries(&self) -> bool {
-        !self.canaries.is_empty()
-    }
-
+impl Config {
     pub(super) fn check_canaries(&self, inputs: Inputs) -> Result<(), KeyError> {
-        let count = self.canaries.len();
+        let count = self.canary.len();
         if count > MAX_CANARIES {
             let reason =
                 format!("there are {count} of these sections, but the limit is {MAX_CANARIES}");
             return Err(KeyError::at(&["canary"], reason));
         }
-        for (name, canary) in &self.canaries {
+        for (name, canary) in &self.canary {
             canary.check_request(&["canary", name])?;
             canary.check_labels(&["canary", name, "labels"])?;
             #[cfg(feature = "canary")]
-            drop(canary.instantiate(name, self.expected_latency, inputs)?);
+            drop(canary.instantiate(name, self.rules.expected_latency, inputs)?);
         }
         Ok(())
     }

@@ -2,8 +2,7 @@
 //! they accept the same files, except that only the former refuses a missing program.
 
 use super::error::KeyError;
-use super::schema::Table as _;
-use super::{Config, ConfigError, SharedConfig};
+use super::{Config, ConfigError};
 use std::path::Path;
 use tachometer_net::secret::shown_program;
 use tachometer_support::limits::{MAX_NOTIFY_ENDPOINTS, MAX_PUSH_TARGETS, MAX_SOURCES};
@@ -18,7 +17,7 @@ pub(super) enum Inputs {
 }
 
 impl Config {
-    /// Validates a configuration that was built in code, in the same way as [`Config::parse_all`].
+    /// Validates a configuration that was built in code, in the same way as [`Config::parse`].
     /// This does not read files or secrets.
     ///
     /// # Errors
@@ -33,19 +32,17 @@ impl Config {
     /// # Errors
     /// Returns an error if a value is invalid, a secret or a referenced file is missing or invalid,
     /// or a section needs the history but the history is disabled.
-    pub fn check_for_startup(&self, shared: &SharedConfig) -> Result<(), ConfigError> {
+    pub fn check_for_startup(&self) -> Result<(), ConfigError> {
         self.check()?;
-        self.check_startup_requirements(shared).map_err(KeyError::without_position)
+        self.check_startup_requirements().map_err(KeyError::without_position)
     }
 
     /// Runs the checks that [`Config::check_for_startup`] adds to those of [`Config::check`].
-    pub(super) fn check_startup_requirements(&self, shared: &SharedConfig) -> Result<(), KeyError> {
-        shared.check()?;
+    pub(super) fn check_startup_requirements(&self) -> Result<(), KeyError> {
         // A missing secret or file must not keep an operator from switching monitoring off.
-        if !shared.enabled {
+        if !self.enabled {
             return Ok(());
         }
-        shared.check_canaries(Inputs::Read)?;
         if self.history.enabled
             && let Some(path) = &self.history.directory
             && path.is_file()
@@ -55,7 +52,7 @@ impl Config {
         }
 
         for (section, is_set) in [
-            ("rules", !self.rules.non_default_keys().is_empty()),
+            ("rules", self.rules.needs_history()),
             ("alerts", self.alerts.thresholds().next().is_some()),
             ("notify", !self.notify.is_empty()),
         ] {
@@ -70,10 +67,9 @@ impl Config {
 
     /// Returns an error for each command whose program cannot be run. That does not prevent startup,
     /// because the program may be installed later, and each failed run is reported.
-    pub(super) fn program_errors(&self, shared: &SharedConfig) -> Vec<KeyError> {
+    pub(super) fn program_errors(&self) -> Vec<KeyError> {
         let sources = self.sources.iter().map(|(name, source)| ("sources", name, &source.command));
-        let canaries =
-            shared.canaries.iter().map(|(name, canary)| ("canary", name, &canary.command));
+        let canaries = self.canary.iter().map(|(name, canary)| ("canary", name, &canary.command));
         let mut errors = Vec::new();
         for (section, name, command) in sources.chain(canaries) {
             if let Some(program) = command.first().map(Path::new)
@@ -92,12 +88,13 @@ impl Config {
 
     /// Validates each section on its own, and the number of handlers, sources and targets.
     pub(super) fn check_sections(&self, inputs: Inputs) -> Result<(), KeyError> {
-        self.process.check()?;
+        self.check_process_wide()?;
         self.engine.check()?;
         self.recording.check()?;
         self.history.check(inputs)?;
         self.listener.check(inputs)?;
         self.rules.check(inputs)?;
+        self.groups.check()?;
         self.alerts.check().map_err(|(key, reason)| KeyError::at(&["alerts", key], reason))?;
         let use_backend =
             "; for more, scrape them with Prometheus and run `tacho fleet --backend URL`";
@@ -123,7 +120,7 @@ impl Config {
         for (name, target) in &self.targets {
             target.check(name, inputs)?;
         }
-        Ok(())
+        self.check_canaries(inputs)
     }
 }
 

@@ -1,20 +1,14 @@
 //! The connection keys that push targets, sources, notifiers and the query backend share.
-//!
-//! The public structs for those sections lack fields for some of the keys, such as `proxy`, and
-//! adding fields would break struct literals. The values of such keys are therefore stored inside
-//! the section's [`TargetUrl`].
 
+use super::Secret;
 use super::check::Inputs;
 use super::error::KeyError;
-use super::lost_keys::{Carried, warn_if_loaded};
-use super::{Secret, TargetUrl};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use tachometer_net::secret;
 use tachometer_net::settings::{HasSettings, Scheme, Settings};
 
 /// The values of one table's connection keys.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct ConnectionKeys {
     pub(super) headers: BTreeMap<String, Secret>,
     pub(super) user: Option<String>,
@@ -29,30 +23,6 @@ pub(super) struct ConnectionKeys {
 }
 
 impl ConnectionKeys {
-    /// Returns the keys that are stored in the first of `urls`.
-    pub(super) fn stored_in<'a>(urls: impl IntoIterator<Item = &'a TargetUrl>) -> ConnectionKeys {
-        urls.into_iter().next().map(|url| (*url.connection).clone()).unwrap_or_default()
-    }
-
-    /// Stores these keys in each of `urls`. Returns an error if a connection key is set but there
-    /// is no URL. The error names `url_key`, the key that should hold the URLs.
-    pub(super) fn store_in<'a>(
-        self,
-        urls: impl IntoIterator<Item = &'a mut TargetUrl>,
-        url_key: &str,
-    ) -> Result<(), String> {
-        let mut urls = urls.into_iter().peekable();
-        if urls.peek().is_none() && self != ConnectionKeys::default() {
-            return Err(format!(
-                "a proxy, certificate or user is set, but there is no `{url_key}`"
-            ));
-        }
-        for url in urls {
-            *url.connection = self.clone();
-        }
-        Ok(())
-    }
-
     /// Returns these keys, without the certificate files if `inputs` is [`Inputs::Skip`]. Some
     /// components read those files as soon as they are built, but `Skip` must not read any file.
     pub(super) fn without_files_if_skipped(self, inputs: Inputs) -> ConnectionKeys {
@@ -78,14 +48,11 @@ impl ConnectionKeys {
         }
 
         let has_header = self.headers.keys().any(|name| name.eq_ignore_ascii_case("authorization"));
-        // The query backend, in `[history]`, may have both an Authorization header and a token,
-        // because an earlier release accepted that combination.
-        let header_conflicts = has_header && (path != ["history"] || self.user.is_some());
         let mut auth_methods = vec![
             ("bearer_token", self.bearer_token.is_some()),
             ("token", self.token.is_some()),
             ("user", self.user.is_some()),
-            ("headers", header_conflicts),
+            ("headers", has_header),
         ];
         auth_methods.retain(|(_, is_set)| *is_set);
         if let [(first, _), _, ..] = auth_methods[..] {
@@ -133,9 +100,6 @@ impl ConnectionKeys {
         // the table sets its own.
         http.ca_file = self.ca_file.or(http.ca_file.take());
         http.identity = self.client_certificate.zip(self.client_key).or(http.identity.take());
-        if inputs == Inputs::Read && self.proxy.is_none() {
-            warn_if_loaded(path, Carried::Proxy);
-        }
         if let (Some(proxy), Inputs::Read) = (self.proxy, inputs) {
             // An empty `proxy` selects a direct connection. Handle it here, because `reveal`
             // rejects empty secrets.

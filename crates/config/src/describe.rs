@@ -1,8 +1,7 @@
 //! Describes a configuration in one line per component, without secrets.
 
 use super::{
-    Config, Figures, ListenerConfig, QueriesConfig, SharedConfig, TargetConfig, WorstConfig,
-    service_variables,
+    Config, Figures, ListenerConfig, QueriesConfig, TargetConfig, WorstConfig, service_variables,
 };
 use std::fmt::Write as _;
 
@@ -12,19 +11,19 @@ impl Config {
     ///
     /// ```
     /// use tachometer::config::Config;
-    /// let (config, _shared) = Config::parse_all("[engine]\ninterval = \"2s\"")?;
+    /// let config = Config::parse("[engine]\ninterval = \"2s\"")?;
     /// assert!(config.description().starts_with("engine: a snapshot every 2s"));
     /// # Ok::<(), tachometer::config::ConfigError>(())
     /// ```
     pub fn description(&self) -> String {
-        self.describe(&SharedConfig::default(), &[])
+        self.describe(&[])
     }
 
-    /// Like [`Config::description`], but also describes `shared`. `variables` are the names of the
-    /// environment variables that overrode a key.
-    pub(super) fn describe(&self, shared: &SharedConfig, variables: &[String]) -> String {
+    /// Like [`Config::description`], but also lists `variables`, the names of the environment
+    /// variables that overrode a key.
+    pub(super) fn describe(&self, variables: &[String]) -> String {
         let mut lines = vec![self.engine_line(), self.recording_line()];
-        if !shared.enabled {
+        if !self.enabled {
             let line =
                 "disabled: nothing below is started, and its secrets and files were not checked";
             lines.insert(0, line.to_owned());
@@ -36,7 +35,7 @@ impl Config {
         lines.extend(self.rules.summary());
         lines.extend(self.alerts_line());
         if self.has_rules() {
-            let fate = if shared.keep_built_in || self.rules.files.is_empty() {
+            let fate = if self.rules.keep_built_in || self.rules.files.is_empty() {
                 "evaluated too"
             } else {
                 "replaced by the rule files, because of `rules.keep_built_in = false`"
@@ -45,13 +44,13 @@ impl Config {
         }
         lines.extend(self.notify.iter().map(|(name, handler)| handler.summary(name)));
         lines.extend(self.sources.iter().map(|(name, source)| source.summary(name)));
-        lines.extend(shared.canaries.iter().map(|(name, canary)| canary.summary(name)));
+        lines.extend(self.canary.iter().map(|(name, canary)| canary.summary(name)));
         if !self.targets.is_empty() {
             lines.push(format!("push: the last flush takes at most {}", self.push.flush_within));
         }
         lines.extend(self.targets.iter().map(|(name, target)| target.summary(name)));
         lines.extend(self.process_line());
-        lines.extend(shared.lines());
+        lines.extend(self.optional_lines());
         if !variables.is_empty() {
             lines.push(format!("overridden by the environment: {}", variables.join(", ")));
         }
@@ -143,7 +142,7 @@ impl ListenerConfig {
 impl TargetConfig {
     fn summary(&self, name: &str) -> String {
         let kind = self.kind.map_or("none", |kind| kind.name());
-        let url = self.given_url().map(ToString::to_string);
+        let url = self.url.as_ref().map(ToString::to_string);
         let destination = url.or_else(|| self.address.clone()).unwrap_or_default();
         let mut line = format!("target {name}: {kind} at {destination}, every {}", self.interval);
         if let Some(user) = &self.user {
@@ -165,12 +164,10 @@ impl TargetConfig {
     }
 }
 
-impl SharedConfig {
-    /// Describes the sections that differ from their defaults, one per line.
-    fn lines(&self) -> Vec<String> {
-        let SharedConfig {
-            queries, budget, formats, scrape, worst, peaks, external_labels, ..
-        } = self;
+impl Config {
+    /// Describes the settings that are mentioned only if they differ from their defaults.
+    fn optional_lines(&self) -> Vec<String> {
+        let Config { queries, budget, formats, scrape, worst, peaks, rules, groups, .. } = self;
         let mut lines = Vec::new();
         lines.extend(budget.memory.map(|bytes| format!("budget: at most {bytes} bytes of memory")));
         lines.extend(budget.processor.map(|share| format!("budget: at most {share} of one CPU")));
@@ -188,21 +185,21 @@ impl SharedConfig {
         if !formats.created {
             lines.push("formats: OpenMetrics without `_created` lines".to_owned());
         }
-        if let Some(latency) = self.expected_latency {
+        if let Some(latency) = rules.expected_latency {
             lines.push(format!("rules: Raft clients expect a response within {latency}"));
         }
-        for (name, role) in &self.label_roles {
+        for (name, role) in &rules.label_roles {
             lines.push(format!("rules: the label {name} separates {role}s"));
         }
-        for (name, value) in external_labels {
+        for (name, value) in &rules.external_labels {
             lines.push(format!("rules: alerts get the label {name}={value:?}"));
         }
         lines.extend(scrape.filter().phrases().iter().map(|phrase| format!("scrape: {phrase}")));
         for (label, metrics) in &scrape.sum_over {
             lines.push(format!("scrape: {} summed over {label}", metrics.join(", ")));
         }
-        if !self.pinned_groups.is_empty() {
-            lines.push(format!("groups: pins {:?}", self.pinned_groups));
+        if !groups.pinned.is_empty() {
+            lines.push(format!("groups: pins {:?}", groups.pinned));
         }
         if let WorstConfig { label: Some(label), count, .. } = worst {
             lines.push(format!("worst: exports the worst {count} by {label}, and a remainder"));
@@ -228,7 +225,7 @@ mod tests {
     fn a_peak_window_is_described_without_histograms() {
         let window = Span(Duration::from_secs(30));
         let peaks = PeaksConfig { window: Some(window), histograms: Vec::new() };
-        let shared = SharedConfig { peaks, ..SharedConfig::default() };
-        assert_eq!(shared.lines(), [format!("peaks: the extremes over {window}")]);
+        let config = Config { peaks, ..Config::default() };
+        assert_eq!(config.optional_lines(), [format!("peaks: the extremes over {window}")]);
     }
 }

@@ -4,7 +4,7 @@
 //! For the whole schema, that is several hundred KB. The deserializer here walks the tables itself,
 //! always through [`Entries`], and leaves all other values to `toml`.
 
-use super::Schema;
+use super::Config;
 use serde::de::value::StrDeserializer;
 use serde::de::{self, DeserializeSeed, Expected, MapAccess, Unexpected, Visitor};
 use serde::{Deserialize as _, Deserializer};
@@ -24,8 +24,8 @@ pub(super) struct TomlError {
 /// Boxed, because visitors have code to move an error for each of their fields.
 type Error = Box<TomlError>;
 
-pub(super) fn to_schema(document: &DeTable<'_>) -> Result<Schema, Error> {
-    Schema::deserialize(Node(&unplaced(DeValue::Table(document.clone()))))
+pub(super) fn to_config(document: &DeTable<'_>) -> Result<Config, Error> {
+    Config::deserialize(Node(&unplaced(DeValue::Table(document.clone()))))
 }
 
 /// Wraps a key or a value that is not in the document's text.

@@ -31,6 +31,7 @@ settings! {
 /// How recording threads synchronize with snapshots. See [`Mode`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
+#[non_exhaustive]
 pub enum Barrier {
     /// The operating system's process-wide barrier, which adds no cost to updates.
     Membarrier,

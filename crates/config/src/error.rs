@@ -2,7 +2,7 @@
 
 use super::document::TomlError;
 use super::schema::Setting as _;
-use super::{EXAMPLE, Schema};
+use super::{Config, EXAMPLE};
 use std::fmt;
 use std::ops::Range;
 use std::path::PathBuf;
@@ -153,7 +153,7 @@ pub(super) fn redact_value(path: &[String], message: &str) -> String {
 
 /// Returns whether a key with this name, in any table, is a secret or contains one.
 pub(super) fn may_hold_secret(name: &str) -> bool {
-    Schema::SHAPE.any_key(&|key| key.name == name && key.shape.has_secret())
+    Config::SHAPE.any_key(&|key| key.name == name && key.shape.has_secret())
 }
 
 /// Replaces serde's name for the expected type with one that the author of a TOML file knows.

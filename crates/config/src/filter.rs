@@ -10,7 +10,6 @@ const PARSER: Option<SelectorParser> = Some(tachometer_query::parse_export_selec
 const PARSER: Option<SelectorParser> = None;
 
 /// The values of one table's filter keys.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct FilterKeys {
     pub(super) keep: Vec<String>,
     pub(super) drop: Vec<String>,

@@ -19,6 +19,7 @@ settings! {
 /// A health state other than healthy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
+#[non_exhaustive]
 pub enum HealthLevel {
     /// The component works but needs attention.
     Warning,
@@ -36,7 +37,7 @@ impl HealthConfig {
     ///
     /// ```
     /// use tachometer::{Engine, Registry, config::Config, health::HealthState};
-    /// let (config, _shared) = Config::parse_all("[health]\nunhealthy_from = \"warning\"")?;
+    /// let config = Config::parse("[health]\nunhealthy_from = \"warning\"")?;
     /// let engine = Engine::builder().registry(&Registry::new()).start()?;
     /// engine.refresh();
     /// let health = config.health.builder().start(&engine)?;

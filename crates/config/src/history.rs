@@ -19,7 +19,6 @@ use tachometer_support::limits::{
 
 settings! {
     /// The `[history]` section. See `HistoryBuilder` (feature `history`).
-    #[serde(try_from = "HistorySchema", into = "HistorySchema")]
     pub struct HistoryConfig {
         /// Whether the history is enabled. Rules and notifications need it.
         pub enabled: bool = true,
@@ -46,21 +45,18 @@ settings! {
         pub backend_headers: BTreeMap<String, Secret>,
         /// The timeout for a backend request.
         pub backend_time_limit: Option<Span>,
-    }
-    // Further keys of this section. Their values are stored inside the `TargetUrl` in `backend`.
-    struct HistorySchema adds to backend {
         /// A PEM file with the certificate authorities to trust instead of the system's.
-        ca_file as "backend_ca_file": Option<PathBuf> => input_file(),
+        pub backend_ca_file: Option<PathBuf> => input_file(),
         /// A PEM file with the client certificate.
-        client_certificate as "backend_client_certificate": Option<PathBuf> => input_file(),
+        pub backend_client_certificate: Option<PathBuf> => input_file(),
         /// A PEM file with its private key.
-        client_key as "backend_client_key": Option<PathBuf> => input_file(),
+        pub backend_client_key: Option<PathBuf> => input_file(),
         /// The HTTP proxy, as for a push target.
-        proxy as "backend_proxy": Option<Secret>,
+        pub backend_proxy: Option<Secret>,
         /// The user name for basic authentication, instead of the token.
-        user as "backend_user": Option<String>,
+        pub backend_user: Option<String>,
         /// The password for basic authentication.
-        password as "backend_password": Option<Secret>,
+        pub backend_password: Option<Secret>,
     }
 }
 
@@ -68,6 +64,7 @@ settings! {
 /// for `span`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, expecting = "a table of `step` and `span`")]
+#[non_exhaustive]
 pub struct HistoryTier {
     /// The interval between rows.
     pub step: Span,
@@ -75,10 +72,15 @@ pub struct HistoryTier {
     pub span: Span,
 }
 
+impl HistoryTier {
+    /// Creates a tier that stores one row per `step`, and retains it for `span`.
+    pub const fn new(step: Span, span: Span) -> HistoryTier {
+        HistoryTier { step, span }
+    }
+}
+
 fn default_tiers() -> Vec<HistoryTier> {
-    DEFAULT_HISTORY_TIERS
-        .map(|(step, span)| HistoryTier { step: Span(step), span: Span(span) })
-        .into()
+    DEFAULT_HISTORY_TIERS.map(|(step, span)| HistoryTier::new(Span(step), Span(span))).into()
 }
 
 impl HistoryConfig {
@@ -86,7 +88,7 @@ impl HistoryConfig {
     ///
     /// ```
     /// use tachometer::{Engine, ManualClock, Registry, config::Config};
-    /// let (config, _shared) = Config::parse_all("[history]\ntiers = [{ step = \"1s\", span = \"5m\" }]\nmax_bytes = 1048576")?;
+    /// let config = Config::parse("[history]\ntiers = [{ step = \"1s\", span = \"5m\" }]\nmax_bytes = 1048576")?;
     /// let (registry, clock) = (Registry::new(), ManualClock::at(std::time::Duration::ZERO));
     /// let engine = Engine::builder().registry(&registry).manual(&clock).start()?;
     /// let history = config.history.start(&engine)?.expect("the history is enabled");
@@ -119,7 +121,7 @@ impl HistoryConfig {
     ///
     /// ```
     /// use tachometer::config::Config;
-    /// let (config, _shared) = Config::parse_all("[history]\nbackend = \"http://127.0.0.1:9090\"")?;
+    /// let config = Config::parse("[history]\nbackend = \"http://127.0.0.1:9090\"")?;
     /// let backend = config.history.backend()?.expect("a backend is configured");
     /// assert_eq!(backend.address(), "http://127.0.0.1:9090");
     /// # Ok::<(), Box<dyn std::error::Error>>(())
@@ -156,12 +158,19 @@ impl HistoryConfig {
         builder.max_bytes(max_bytes).build().map(Some).map_err(invalid)
     }
 
-    /// Returns the backend's connection keys. Keys that have no field in `HistoryConfig` are stored
-    /// in the backend's `TargetUrl`.
     fn connection(&self) -> ConnectionKeys {
-        let headers = self.backend_headers.clone();
-        let bearer_token = self.backend_token.clone();
-        ConnectionKeys { headers, bearer_token, ..ConnectionKeys::stored_in(&self.backend) }
+        let keys = self.clone();
+        ConnectionKeys {
+            headers: keys.backend_headers,
+            user: keys.backend_user,
+            password: keys.backend_password,
+            bearer_token: keys.backend_token,
+            token: None,
+            ca_file: keys.backend_ca_file,
+            client_certificate: keys.backend_client_certificate,
+            client_key: keys.backend_client_key,
+            proxy: keys.backend_proxy,
+        }
     }
 
     pub(super) fn check(&self, inputs: Inputs) -> Result<(), KeyError> {

@@ -2,14 +2,14 @@
 //!
 //! ```
 //! use tachometer::config::Config;
-//! let (config, shared) = Config::parse_all(
+//! let config = Config::parse(
 //!     r#"
 //!     [engine]
 //!     interval = "500ms"
 //!     labels = { node = "n1" }
 //!     "#,
 //! )?;
-//! shared.apply()?;
+//! config.apply_process_wide()?;
 //! let engine = config.engine.builder().start()?;
 //! assert_eq!(engine.interval(), std::time::Duration::from_millis(500));
 //! # Ok::<(), Box<dyn std::error::Error>>(())
@@ -41,17 +41,15 @@
 //! | `[health]` | Which states count as unhealthy or not ready | `HealthConfig::builder` (feature `health`) |
 //! | `[sources.NAME]` | External sources to poll | `Config::sources` (feature `source`) |
 //! | `[canary.NAME]` | Requests that are made as a client would | Only a `Monitor` (feature `start`) |
-//! | `[groups]` | The Raft groups that always have their own series | Passing each of [`SharedConfig::pinned_groups`] to `Groups::pin` |
+//! | `[groups]` | The Raft groups that always have their own series | Passing each of [`GroupsConfig::pinned`] to `Groups::pin` |
 //! | `[push]`, `[targets.NAME]` | Push targets | `Config::pusher` (feature `push`) |
 //!
-//! Only a `Monitor` applies the top-level key `enabled`, and `keep_built_in` and `expected_latency` under `[rules]`.
-//! To apply `[rules.external_labels]`, pass [`SharedConfig::external_labels`] to the notifier's
-//! `external_label` and the rule manager's `external_labels`. To attach queries, rules and health
-//! to the listener, add them to `config.listener.builder()`, and pass that to `bind_builder`.
+//! Only a `Monitor` applies the top-level key `enabled`, and `keep_built_in`, `expected_latency` and `label_roles` under `[rules]`.
+//! To attach queries, rules and health to the listener, add them to `config.listener.builder()`, and
+//! pass that to `bind_builder`.
 //!
-//! [`Config::load_all`] loads all sections from a file, and [`Config::parse_all`] from a string.
-//! [`SharedConfig::apply`] applies `[budget]`, `[queries]`, `[formats]`, `[scrape]`, `[worst]` and
-//! `[peaks]`.
+//! [`Config::load`] reads a file, and [`Config::parse`] a string. [`Config::apply_process_wide`]
+//! applies `[process]`, `[budget]`, `[queries]`, `[formats]`, `[scrape]`, `[worst]` and `[peaks]`.
 //!
 //! Environment variables override single keys ([`Config::parse_with`]):
 //! `TACHOMETER_ENGINE_INTERVAL=250ms` sets `interval` in `[engine]`.
@@ -91,9 +89,9 @@ mod health;
 mod history;
 mod listener;
 mod load;
-mod lost_keys;
 mod notify;
 mod overrides;
+mod process_wide;
 #[cfg(feature = "push")]
 mod push;
 mod recording;
@@ -102,7 +100,6 @@ mod rule_files;
 mod rules;
 mod schema;
 mod secret;
-mod shared;
 mod size;
 mod sources;
 mod target;
@@ -116,19 +113,19 @@ pub use backend_flags::BackendFlags;
 #[cfg(feature = "canary")]
 #[doc(hidden)]
 pub use canary::Canaries;
+pub use canary::CanaryConfig;
 pub use engine::{Barrier, EngineConfig, ProcessConfig};
 pub use error::ConfigError;
+pub use groups::GroupsConfig;
 pub use health::{HealthConfig, HealthLevel};
 pub use history::{HistoryConfig, HistoryTier};
 pub use listener::{ListenerConfig, ListenerTls};
 pub use notify::{NotifyConfig, NotifyType};
 pub use overrides::service_variables;
+pub use process_wide::{BudgetConfig, FormatsConfig, PeaksConfig, QueriesConfig, ScrapeConfig};
 pub use recording::{Figures, RecordingConfig};
 pub use rules::RulesConfig;
 pub use secret::Secret;
-pub use shared::{
-    BudgetConfig, FormatsConfig, PeaksConfig, QueriesConfig, ScrapeConfig, SharedConfig,
-};
 pub use size::parse_size;
 pub use sources::{SourceConfig, SourceMetric, SourceMetricType, SourceType};
 pub use tachometer_alerting::{AlertConfig, ConsensusKind, Span};
@@ -139,51 +136,29 @@ pub use url::TargetUrl;
 pub use worst::WorstConfig;
 
 use schema::settings;
-use serde::{Deserialize, Serialize};
-use shared::discard_shared;
 use std::collections::BTreeMap;
 
 /// An example configuration that documents every key and its default.
 pub const EXAMPLE: &str = include_str!("example.toml");
 
-/// The operator's settings, with a field for most sections of the configuration file.
-///
-/// `[budget]`, `[queries]`, `[formats]`, `[scrape]`, `[worst]`, `[peaks]`, `[groups]`, `[canary]` and
-/// some keys of `[rules]` are in [`SharedConfig`] instead, because adding fields to this struct
-/// would break programs that build it with a struct literal.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(from = "Schema")]
-pub struct Config {
-    /// Process-wide settings.
-    pub process: ProcessConfig,
-    /// Settings of the engine that takes snapshots.
-    pub engine: EngineConfig,
-    /// Histogram precision, the family limit and sampling.
-    pub recording: RecordingConfig,
-    /// The in-process time series store.
-    pub history: HistoryConfig,
-    /// The HTTP listener.
-    pub listener: ListenerConfig,
-    /// Rules that the process evaluates.
-    pub rules: RulesConfig,
-    /// Alert thresholds.
-    pub alerts: AlertConfig,
-    /// Alert notification handlers, by name.
-    pub notify: BTreeMap<String, NotifyConfig>,
-    /// Which health states count as unhealthy or not ready.
-    pub health: HealthConfig,
-    /// External sources to poll, by name.
-    pub sources: BTreeMap<String, SourceConfig>,
-    /// Settings shared by all push targets.
-    pub push: PushConfig,
-    /// Push targets, by name.
-    pub targets: BTreeMap<String, TargetConfig>,
-}
-
 settings! {
-    /// The schema of a whole configuration. The file and the environment are read into this struct,
-    /// which is then split into a [`Config`] and a [`SharedConfig`].
-    struct Schema {
+    /// The operator's settings, with a field for each section of the configuration file.
+    ///
+    /// To build or change settings in code, start from the defaults or from a file, and assign to
+    /// the fields. Every section has a `Default` too.
+    ///
+    /// ```
+    /// use tachometer::config::{Config, Span, TargetConfig, TargetType, TargetUrl};
+    /// let mut config = Config::default();
+    /// config.engine.interval = Span::from_secs(5);
+    /// let mut target = TargetConfig::default();
+    /// target.kind = Some(TargetType::VictoriaMetrics);
+    /// target.url = Some(TargetUrl::new("http://127.0.0.1:8428"));
+    /// config.targets.insert("store".to_owned(), target);
+    /// config.check()?;
+    /// # Ok::<(), tachometer::config::ConfigError>(())
+    /// ```
+    pub struct Config {
         /// Process-wide settings.
         pub process: ProcessConfig,
         /// Snapshots.
@@ -205,11 +180,11 @@ settings! {
         /// Recent extremes, which show a spike between two scrapes.
         pub peaks: PeaksConfig,
         /// Raft groups that share their series through `consensus::Groups` (feature `start`).
-        pub groups: groups::GroupsConfig,
+        pub groups: GroupsConfig,
         /// The HTTP listener (feature `http`).
         pub listener: ListenerConfig,
         /// Rules that the process evaluates itself (features `history` and `rules`).
-        pub rules: rules::RulesSchema,
+        pub rules: RulesConfig,
         /// Alert thresholds. Each one that is set creates an alert, and none has a default.
         pub alerts: AlertConfig,
         /// A notification handler (feature `notify`).
@@ -219,7 +194,7 @@ settings! {
         /// A source that is polled for series (feature `source`).
         pub sources: BTreeMap<String, SourceConfig>,
         /// A request that is made as a client would make it, and pages if it is not served (feature `start`).
-        pub canary: BTreeMap<String, canary::CanaryConfig>,
+        pub canary: BTreeMap<String, CanaryConfig>,
         /// Settings of all push targets.
         pub push: PushConfig,
         /// A push target (feature `push`). OTLP targets take the keys that are omitted or have
@@ -228,48 +203,5 @@ settings! {
         /// Whether `tachometer::start` starts anything. If not, there is no thread, listener or file, and
         /// metrics are recorded but never exported (feature `start`).
         pub enabled: bool = true,
-    }
-}
-
-impl Schema {
-    /// Splits the sections between the two public structs.
-    fn split(mut self) -> (Config, SharedConfig) {
-        let shared = SharedConfig {
-            queries: self.queries,
-            budget: self.budget,
-            formats: self.formats,
-            scrape: self.scrape,
-            worst: self.worst,
-            peaks: self.peaks,
-            external_labels: std::mem::take(&mut self.rules.external_labels),
-            label_roles: std::mem::take(&mut self.rules.label_roles),
-            keep_built_in: self.rules.keep_built_in,
-            expected_latency: self.rules.expected_latency,
-            pinned_groups: self.groups.pinned,
-            canaries: self.canary,
-            enabled: self.enabled,
-        };
-
-        let config = Config {
-            process: self.process,
-            engine: self.engine,
-            recording: self.recording,
-            history: self.history,
-            listener: self.listener,
-            rules: self.rules.into_public(),
-            alerts: self.alerts,
-            notify: self.notify,
-            health: self.health,
-            sources: self.sources,
-            push: self.push,
-            targets: self.targets,
-        };
-        (config, shared)
-    }
-}
-
-impl From<Schema> for Config {
-    fn from(schema: Schema) -> Config {
-        discard_shared(schema.split())
     }
 }

@@ -62,6 +62,7 @@ settings! {
 /// The listener's TLS certificate and key. Set both or neither.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields, expecting = "a table of `certificate` and `key`")]
+#[non_exhaustive]
 pub struct ListenerTls {
     /// A PEM file with the certificate, followed by any intermediate certificates.
     pub certificate: Option<PathBuf>,
@@ -76,12 +77,12 @@ impl ListenerConfig {
     }
 
     /// Returns `true` if TLS is configured.
-    pub fn is_encrypted(&self) -> bool {
+    pub(super) fn is_encrypted(&self) -> bool {
         self.tls.certificate.is_some()
     }
 
     /// Returns `true` if clients must authenticate.
-    pub fn asks_for_credentials(&self) -> bool {
+    pub(super) fn asks_for_credentials(&self) -> bool {
         !self.users.is_empty() || !self.bearer_tokens.is_empty()
     }
 
@@ -165,7 +166,7 @@ impl ListenerConfig {
     /// ```
     /// use tachometer::config::Config;
     /// use tachometer::{Engine, Registry};
-    /// let (config, _shared) = Config::parse_all(
+    /// let config = Config::parse(
     ///     r#"
     ///     [listener]
     ///     address = "127.0.0.1:0"

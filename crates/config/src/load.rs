@@ -1,22 +1,20 @@
 //! Reads a configuration from text or a file, and from the environment.
 
 use super::check::Inputs;
-use super::document::{TomlError, to_schema, unplaced};
+use super::document::{TomlError, to_config};
 use super::files::resolve_paths;
 use super::overrides::{Variable, apply_variables, attribute_error, overriding_variables};
 use super::schema::Setting as _;
-use super::shared::discard_shared;
-use super::{BackendFlags, Config, ConfigError, Schema, SharedConfig};
+use super::{BackendFlags, Config, ConfigError};
 use std::ffi::OsString;
 use std::path::Path;
 use tachometer_support::input::{read_at_most, text::decoded};
 use tachometer_support::limits::MAX_CONFIG_BYTES;
-use toml::de::{DeTable, DeValue};
+use toml::de::DeTable;
 
 /// A configuration that has been read and checked.
 struct LoadedConfig {
     config: Config,
-    shared: SharedConfig,
     /// The names of the environment variables that overrode a key.
     variables: Vec<String>,
     /// The commands that cannot be run. They are checked only with [`Inputs::Read`].
@@ -25,7 +23,7 @@ struct LoadedConfig {
 
 impl LoadedConfig {
     fn description(&self) -> String {
-        let mut description = self.config.describe(&self.shared, &self.variables);
+        let mut description = self.config.describe(&self.variables);
         #[cfg(all(feature = "history", feature = "rules"))]
         description.push_str(&self.config.rule_warnings());
         for error in &self.program_errors {
@@ -36,42 +34,17 @@ impl LoadedConfig {
 }
 
 impl Config {
-    /// Parses and validates a TOML configuration.
-    ///
-    /// A `Config` cannot hold `[budget]`, `[queries]`, `[formats]`, `[scrape]`, `[worst]`,
-    /// `[peaks]`, `[groups]` or some keys of `[rules]`, so this discards those settings, and logs a warning
-    /// if `text` changes one of them.
-    ///
-    /// # Errors
-    /// See [`Config::parse_all`].
-    #[deprecated(note = "discards sections such as `[budget]`; use `Config::parse_all`")]
-    pub fn parse(text: &str) -> Result<Config, ConfigError> {
-        Config::parse_all(text).map(discard_shared)
-    }
-
-    /// Parses and validates all sections of a TOML configuration. Unlike [`Config::load_all`], this
+    /// Parses and validates a TOML configuration. Unlike [`Config::load`], this
     /// does not read the environment.
     ///
     /// # Errors
     /// Returns an error, with the line number, if `text` is not valid TOML or has an unknown key or
     /// an invalid value.
-    pub fn parse_all(text: &str) -> Result<(Config, SharedConfig), ConfigError> {
-        parse(text, None, None, None, &[]).map(|loaded| (loaded.config, loaded.shared))
+    pub fn parse(text: &str) -> Result<Config, ConfigError> {
+        parse(text, None, None, None, &[]).map(|loaded| loaded.config)
     }
 
-    /// Loads the configuration file at `path` and applies overrides from the environment.
-    ///
-    /// This discards the sections of [`SharedConfig`], and logs a warning if the file changes one
-    /// of them.
-    ///
-    /// # Errors
-    /// See [`Config::load_all`].
-    #[deprecated(note = "discards sections such as `[budget]`; use `Config::load_all`")]
-    pub fn load(path: impl AsRef<Path>) -> Result<Config, ConfigError> {
-        Config::load_all(Some(path.as_ref())).map(discard_shared)
-    }
-
-    /// Loads all sections from the file at `path`, or uses the defaults if `path` is `None`, and
+    /// Loads the file at `path`, or uses the defaults if `path` is `None`, and
     /// applies overrides from the environment.
     ///
     /// Relative paths in the file are resolved against its directory first, and then against the
@@ -80,8 +53,8 @@ impl Config {
     /// # Errors
     /// Returns an error if the file cannot be read, is larger than
     /// [`MAX_CONFIG_BYTES`], or is invalid (see [`Config::parse_with`]).
-    pub fn load_all(path: Option<&Path>) -> Result<(Config, SharedConfig), ConfigError> {
-        load(path, None, None, Inputs::Skip).map(|loaded| (loaded.config, loaded.shared))
+    pub fn load(path: Option<&Path>) -> Result<Config, ConfigError> {
+        load(path, None, None, Inputs::Skip).map(|loaded| loaded.config)
     }
 
     /// Loads and fully checks the configuration file at `path`, including overrides from the
@@ -110,18 +83,15 @@ impl Config {
         }
     }
 
-    /// Like [`Config::load_all`], but also runs the checks of [`Config::check_for_startup`].
+    /// Like [`Config::load`], but also runs the checks of [`Config::check_for_startup`].
     ///
     /// `address` is used for the listener if neither the file nor the environment sets one.
     ///
     /// # Errors
-    /// Returns the errors of [`Config::load_all`] and [`Config::check_for_startup`], with line
+    /// Returns the errors of [`Config::load`] and [`Config::check_for_startup`], with line
     /// numbers.
-    pub fn load_checked(
-        path: Option<&Path>,
-        address: Option<&str>,
-    ) -> Result<(Config, SharedConfig), ConfigError> {
-        load(path, address, None, Inputs::Read).map(|loaded| (loaded.config, loaded.shared))
+    pub fn load_checked(path: Option<&Path>, address: Option<&str>) -> Result<Config, ConfigError> {
+        load(path, address, None, Inputs::Read).map(|loaded| loaded.config)
     }
 
     /// Parses `text` and applies overrides from `environment`. Returns the configuration and the
@@ -131,9 +101,6 @@ impl Config {
     /// parsed as TOML, or used as a plain string if that fails. An empty variable is treated as
     /// unset. Variables with another prefix are ignored, as are those that Kubernetes sets for a
     /// service named `tachometer` (see [`service_variables`](super::service_variables)).
-    ///
-    /// This discards the sections of [`SharedConfig`], and logs a warning if one of them is
-    /// changed. [`Config::load_all`] returns them.
     ///
     /// ```
     /// use tachometer::config::Config;
@@ -145,38 +112,28 @@ impl Config {
     /// ```
     ///
     /// # Errors
-    /// Returns the errors of [`Config::parse_all`]. If a variable matches no key or has an invalid
+    /// Returns the errors of [`Config::parse`]. If a variable matches no key or has an invalid
     /// value, returns an error that names the variable.
     pub fn parse_with<K: Into<OsString>, V: Into<OsString>>(
         text: &str,
         environment: impl IntoIterator<Item = (K, V)>,
     ) -> Result<(Config, Vec<String>), ConfigError> {
         let environment = environment.into_iter().map(|(key, value)| (key.into(), value.into()));
-        let LoadedConfig { config, shared, variables, .. } =
+        let LoadedConfig { config, variables, .. } =
             parse(text, None, None, None, &overriding_variables(environment))?;
-        Ok((discard_shared((config, shared)), variables))
+        Ok((config, variables))
     }
 }
 
 impl BackendFlags {
-    /// Like [`Config::load_all`], with these values in place of their keys.
-    pub fn load(&self, path: Option<&Path>) -> Result<(Config, SharedConfig), ConfigError> {
-        load(path, None, Some(self), Inputs::Skip).map(|loaded| (loaded.config, loaded.shared))
+    /// Like [`Config::load`], with these values in place of their keys.
+    pub fn load(&self, path: Option<&Path>) -> Result<Config, ConfigError> {
+        load(path, None, Some(self), Inputs::Skip).map(|loaded| loaded.config)
     }
 
     /// Returns the defaults with these values, whatever the environment says.
     pub fn alone(&self) -> Result<Config, ConfigError> {
         parse("", None, None, Some(self), &[]).map(|loaded| loaded.config)
-    }
-}
-
-/// Gives `[history]` the key `backend` if it lacks it, because the other keys of a backend need it.
-fn add_backend(document: &mut DeTable<'_>, url: &str) {
-    let empty = unplaced(DeValue::Table(DeTable::new()));
-    let section = document.entry(unplaced("history".into())).or_insert(empty);
-    if let DeValue::Table(section) = section.get_mut() {
-        let url = unplaced(DeValue::String(url.to_owned().into()));
-        section.entry(unplaced("backend".into())).or_insert(url);
     }
 }
 
@@ -196,9 +153,9 @@ fn load(
     let mut loaded = parse(&text, path.and_then(Path::parent), address, flags, &variables)
         .map_err(|error| if error.place.is_some() { in_file(error) } else { error })?;
     if inputs == Inputs::Read {
-        let result = loaded.config.check_startup_requirements(&loaded.shared);
+        let result = loaded.config.check_startup_requirements();
         result.map_err(|error| in_file(error.with_position_in(&text)))?;
-        for error in loaded.config.program_errors(&loaded.shared) {
+        for error in loaded.config.program_errors() {
             loaded.program_errors.push(in_file(error.with_position_in(&text)));
         }
     }
@@ -219,21 +176,17 @@ fn parse(
     // Deserialize the unchanged document first, so that errors quote values as they were written.
     let mut document =
         DeTable::parse(text).map_err(|error| to_config_error(error.into()))?.into_inner();
-    if let Some(url) = flags.and_then(|flags| flags.url.as_ref().or(flags.default_url.as_ref())) {
-        add_backend(&mut document, url);
-    }
-    let mut schema = to_schema(&document).map_err(to_config_error)?;
+    let mut config = to_config(&document).map_err(to_config_error)?;
     if let Some(directory) = directory {
-        resolve_paths(directory, Schema::SHAPE, &mut document);
+        resolve_paths(directory, Config::SHAPE, &mut document);
     }
     let overrides = apply_variables(&mut document, variables)?;
     if directory.is_some() || !overrides.is_empty() {
-        schema = to_schema(&document).map_err(to_config_error)?;
+        config = to_config(&document).map_err(to_config_error)?;
     }
     let listener = document.get("listener");
     let has_address = listener.is_some_and(|section| section.get_ref().get("address").is_some());
 
-    let (mut config, shared) = schema.split();
     if let Some(flags) = flags {
         flags.clone().apply(&mut config.history);
     }
@@ -241,16 +194,11 @@ fn parse(
         address.clone_into(&mut config.listener.address);
     }
 
-    let result = config
+    config
         .check_sections(Inputs::Skip)
-        .and_then(|()| shared.scrape.filter().check(&["scrape"]))
-        .and_then(|()| shared.check_rules())
-        .and_then(|()| shared.check_groups())
-        .and_then(|()| shared.check_canaries(Inputs::Skip));
-    result.map_err(|error| attribute_error(error, &overrides, text))?;
-    super::lost_keys::note_loaded(&config);
+        .map_err(|error| attribute_error(error, &overrides, text))?;
     let variables = overrides.into_iter().map(|variable| variable.name).collect();
-    Ok(LoadedConfig { config, shared, variables, program_errors: Vec::new() })
+    Ok(LoadedConfig { config, variables, program_errors: Vec::new() })
 }
 
 /// Reads and decodes the file at `path`, which may have at most [`MAX_CONFIG_BYTES`].

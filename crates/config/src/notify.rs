@@ -17,7 +17,6 @@ const OVER_HTTP: &[&str] = &["alertmanager", "webhook"];
 settings! {
     /// A `[notify.NAME]` section: an alert notification handler. See `notify::Notifier` (feature
     /// `notify`).
-    #[serde(try_from = "NotifySchema", into = "NotifySchema")]
     pub struct NotifyConfig {
         /// The type of the handler.
         pub kind as "type": Option<NotifyType>,
@@ -41,15 +40,12 @@ settings! {
         pub queue: Option<usize>,
         /// Whether a `log` handler also logs pending alerts.
         pub pending: Option<bool> => only_for(&["log"]),
-    }
-    // Further keys of this section. Their values are stored inside each `TargetUrl` in `urls`.
-    struct NotifySchema adds to urls {
         /// A PEM file with the client certificate.
-        client_certificate: Option<PathBuf> => input_file(),
+        pub client_certificate: Option<PathBuf> => input_file().only_for(OVER_HTTP),
         /// A PEM file with its private key.
-        client_key: Option<PathBuf> => input_file(),
+        pub client_key: Option<PathBuf> => input_file().only_for(OVER_HTTP),
         /// The HTTP proxy, as for a push target.
-        proxy: Option<Secret>,
+        pub proxy: Option<Secret> => only_for(OVER_HTTP),
     }
 }
 
@@ -66,12 +62,19 @@ types! {
 }
 
 impl NotifyConfig {
-    /// Returns the connection keys. Keys without a field in this struct, such as `proxy`, are
-    /// stored in the elements of `urls`.
     fn connection(&self) -> ConnectionKeys {
-        let url_keys = ConnectionKeys::stored_in(&self.urls);
-        let NotifyConfig { headers, user, password, bearer_token, ca_file, .. } = self.clone();
-        ConnectionKeys { headers, user, password, bearer_token, ca_file, ..url_keys }
+        let keys = self.clone();
+        ConnectionKeys {
+            headers: keys.headers,
+            user: keys.user,
+            password: keys.password,
+            bearer_token: keys.bearer_token,
+            token: None,
+            ca_file: keys.ca_file,
+            client_certificate: keys.client_certificate,
+            client_key: keys.client_key,
+            proxy: keys.proxy,
+        }
     }
 
     pub(super) fn check(&self, name: &str, inputs: Inputs) -> Result<(), KeyError> {
@@ -139,12 +142,12 @@ impl NotifyConfig {
 /// Requires the `notify` feature.
 #[cfg(feature = "notify")]
 impl Config {
-    /// Returns a notifier builder with all handlers in `[notify]`, and resolves their secrets.
-    /// Returns `None` if there are no handlers.
+    /// Returns a notifier builder with all handlers in `[notify]` and the labels in
+    /// `[rules.external_labels]`, and resolves the handlers' secrets. Returns `None` if there are no handlers.
     ///
     /// ```
     /// use tachometer::{Engine, Registry, config::Config};
-    /// let (config, _shared) = Config::parse_all("[notify.am]\ntype = \"alertmanager\"\nurls = [\"http://127.0.0.1:9093\"]")?;
+    /// let config = Config::parse("[notify.am]\ntype = \"alertmanager\"\nurls = [\"http://127.0.0.1:9093\"]")?;
     /// let engine = Engine::builder().registry(&Registry::new()).start()?;
     /// let notifier = config.notifier(&engine)?.expect("there is a handler").start()?;
     /// assert_eq!(notifier.status().len(), 1);
@@ -154,16 +157,23 @@ impl Config {
     /// # Errors
     /// Returns an error if a secret cannot be resolved or a setting is invalid.
     pub fn notifier(&self, engine: &Engine) -> Result<Option<NotifierBuilder>, Error> {
-        if self.notify.is_empty() {
-            return Ok(None);
-        }
+        (!self.notify.is_empty()).then(|| self.notifier_builder(engine)).transpose()
+    }
+
+    /// Like [`Config::notifier`], but also returns a builder if there are no handlers. This is for
+    /// the monitor, and is not part of the public API.
+    #[doc(hidden)]
+    pub fn notifier_builder(&self, engine: &Engine) -> Result<NotifierBuilder, Error> {
         let mut builder = Notifier::builder(engine);
+        for (name, value) in &self.rules.external_labels {
+            builder = builder.external_label(name, value);
+        }
         let invalid = |error: KeyError| error.into_setting_error("notify");
         for (name, section) in &self.notify {
             section.check(name, Inputs::Skip).map_err(invalid)?;
             let handler = section.instantiate(name, Inputs::Read).map_err(invalid)?;
             builder = builder.handler(name, handler);
         }
-        Ok(Some(builder))
+        Ok(builder)
     }
 }

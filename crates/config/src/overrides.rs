@@ -4,10 +4,10 @@
 //! split into valid keys is considered, and [`best_split`] chooses among them. For example,
 //! `TACHOMETER_ENGINE_OWN_METRICS` is split into `engine` and `own_metrics`.
 
-use super::document::{TomlError, to_schema, unplaced};
+use super::document::{TomlError, to_config, unplaced};
 use super::error::{KeyError, redact_value};
 use super::schema::{Setting as _, Shape};
-use super::{ConfigError, Schema};
+use super::{Config, ConfigError};
 use std::ffi::OsString;
 use tachometer_support::sort::{sort, sort_by};
 use toml::Spanned;
@@ -201,7 +201,7 @@ fn with_value<'a>(
 ) -> Result<DeTable<'a>, Box<TomlError>> {
     let mut new_table = table.clone();
     insert(&mut new_table, path, value);
-    to_schema(&new_table).map(|_| new_table)
+    to_config(&new_table).map(|_| new_table)
 }
 
 fn insert<'a>(table: &mut DeTable<'a>, path: &[String], value: DeValue<'a>) {
@@ -220,7 +220,7 @@ fn insert<'a>(table: &mut DeTable<'a>, path: &[String], value: DeValue<'a>) {
 /// configuration fails with an error that lists the valid keys.
 fn key_path(name: &str, table: &DeTable<'_>) -> Option<Vec<String>> {
     if !name.is_empty()
-        && let Some(split) = best_split(name, Schema::SHAPE, Some(table))
+        && let Some(split) = best_split(name, Config::SHAPE, Some(table))
     {
         return Some(split.path);
     }

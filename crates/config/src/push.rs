@@ -2,8 +2,6 @@
 
 use super::check::Inputs;
 use super::error::KeyError;
-use super::filter::FilterKeys;
-use super::lost_keys::{Carried, warn_if_loaded};
 use super::schema::set_if_some;
 use super::{Config, Span, TargetConfig, TargetFormat, TargetTemporality, TargetType};
 use std::path::PathBuf;
@@ -24,7 +22,7 @@ impl Config {
     /// ```no_run
     /// use tachometer::config::Config;
     /// use tachometer::{Engine, Registry};
-    /// let (config, _shared) = Config::parse_all(
+    /// let config = Config::parse(
     ///     r#"
     ///     [targets.gateway]
     ///     type = "pushgateway"
@@ -62,9 +60,6 @@ impl TargetConfig {
     pub fn target(&self, name: &str) -> Result<Target, Error> {
         let invalid = |error: KeyError| error.into_setting_error("targets");
         self.check(name, Inputs::Skip).map_err(invalid)?;
-        if self.filter() == FilterKeys::default() {
-            warn_if_loaded(&["targets", name], Carried::Filter);
-        }
         self.instantiate(name, Inputs::Read).map_err(invalid)
     }
 
@@ -109,11 +104,10 @@ impl TargetConfig {
         for (name, value) in &self.grouping {
             target = target.grouping(name, value);
         }
-        let filter = self.filter();
-        for (label, metrics) in &filter.drop_labels {
+        for (label, metrics) in &self.drop_labels {
             target = target.drop_label(label, metrics);
         }
-        Ok(target.keep_series(&filter.keep).drop_series(&filter.drop))
+        Ok(target.keep_series(&self.keep).drop_series(&self.drop))
     }
 
     /// Creates the target from its type and the keys that the type requires, such as `url`. Assumes
@@ -129,7 +123,7 @@ impl TargetConfig {
             TargetType::Http => self.http_target(name, url)?,
             TargetType::Pushgateway => Target::pushgateway(url, or_empty(&self.job)),
             TargetType::VictoriaMetrics => Target::victoria_metrics(url),
-            TargetType::Otlp if self.given_url().is_none() => Target::otlp_from_env(),
+            TargetType::Otlp if self.url.is_none() => Target::otlp_from_env(),
             TargetType::Otlp => Target::otlp(url),
             TargetType::OtlpJson => Target::otlp(url).json(true),
             #[cfg(feature = "grpc")]

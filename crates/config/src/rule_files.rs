@@ -74,7 +74,8 @@ impl RulesConfig {
             external_url: self.external_url.clone(),
             ..RuleSettings::default()
         };
-        let mut builder = RuleManager::builder().settings(settings);
+        let mut builder =
+            RuleManager::builder().settings(settings).external_labels(&self.external_labels);
         set_if_some!(builder: state_file(&self.state_file));
         builder
     }
@@ -87,7 +88,7 @@ impl Config {
     ///
     /// ```
     /// use tachometer::{Engine, ManualClock, Registry, config::Config};
-    /// let (config, _shared) = Config::parse_all("[alerts]\nconsensus = \"raft\"\nmax_block_time = \"250ms\"")?;
+    /// let config = Config::parse("[alerts]\nconsensus = \"raft\"\nmax_block_time = \"250ms\"")?;
     /// let (registry, clock) = (Registry::new(), ManualClock::at(std::time::Duration::ZERO));
     /// let engine = Engine::builder().registry(&registry).manual(&clock).start()?;
     /// let history = config.history.start(&engine)?.expect("the history is enabled");

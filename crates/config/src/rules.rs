@@ -2,11 +2,14 @@
 
 use super::check::Inputs;
 use super::error::KeyError;
-use super::schema::settings;
+use super::schema::{Table as _, settings};
 use super::{Config, Span};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
+use tachometer_alerting::{check_expected_latency, check_label_role};
+use tachometer_engine::Kind;
+use tachometer_engine::naming::checked_labels;
 use tachometer_support::limits::MAX_RULE_FILES;
 
 settings! {
@@ -24,9 +27,6 @@ settings! {
         /// The external URL of this process, used for `$externalURL` in templates and for links in
         /// notifications. If it is empty, the listener's address is used.
         pub external_url: String,
-    }
-    // Further keys of this section. Their values are stored in `SharedConfig`.
-    struct RulesSchema adds {
         /// Labels to add to outgoing alerts, and `$externalLabels` in templates. An alert's own
         /// labels take precedence. By default, alerts get the engine's labels and `instance`. An
         /// empty value omits a label.
@@ -63,12 +63,29 @@ impl RulesConfig {
             let reason = format!("there are {count} rule files, but the limit is {MAX_RULE_FILES}");
             return Err(KeyError::at(&["rules", "files"], reason));
         }
+        checked_labels(self.external_labels.clone().into_iter().collect(), Kind::Gauge)
+            .map_err(|error| KeyError::from_error(&["rules", "external_labels"], error))?;
+        for (name, role) in &self.label_roles {
+            check_label_role(name, role)
+                .map_err(|reason| KeyError::at(&["rules", "label_roles", name], reason))?;
+        }
+        if let Some(latency) = self.expected_latency {
+            check_expected_latency(latency)
+                .map_err(|reason| KeyError::at(&["rules", "expected_latency"], reason))?;
+        }
         // Read the rule files only to check that they are valid.
         #[cfg(all(feature = "history", feature = "rules"))]
         if inputs == Inputs::Read {
             self.read_files()?;
         }
         Ok(())
+    }
+
+    /// Whether a key is set that only the evaluation of rules uses. The other keys describe the
+    /// cluster, and a node without a history can share them with nodes that have one.
+    pub(super) fn needs_history(&self) -> bool {
+        let keys = ["files", "interval", "state_file", "external_url"];
+        self.non_default_keys().iter().any(|key| keys.contains(key))
     }
 
     pub(super) fn summary(&self) -> Option<String> {

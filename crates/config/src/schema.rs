@@ -146,17 +146,16 @@ impl<T: Setting> Setting for BTreeMap<String, T> {
 /// such as `input_file().only_for(TYPES)`. A key's doc comment, up to a final "See …", is its
 /// description in `docs/reference/configuration.md`.
 ///
-/// A public struct cannot gain fields after its release, because that would break struct literals.
-/// Declare newer keys after the struct, as `struct Schema adds { … }`. This creates a private
-/// struct with both the old and the new keys, and conversions to and from the public struct.
+/// The struct is `#[non_exhaustive]`, so that it can gain keys.
 macro_rules! settings {
     ($(#[$attribute:meta])* $vis:vis struct $name:ident { $(
         $(#[$key_attribute:meta])* pub $key:ident $(as $text:literal)?: $type:ty
             $(= $default:expr)? $(=> $($rule:ident($($argument:expr)?)).+)?,
-    )+ } $(extended_by $schema:ident)?) => {
+    )+ }) => {
         #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
         $(#[$attribute])*
         #[serde(default, deny_unknown_fields, expecting = "a table of settings")]
+        #[non_exhaustive]
         $vis struct $name {
             $($(#[$key_attribute])* $(#[serde(rename = $text)])? pub $key: $type,)+
         }
@@ -171,10 +170,10 @@ macro_rules! settings {
             }
 
             impl Setting for $name {
-                const SHAPE: Shape = first!($($schema::SHAPE,)? Shape::Table(&[$(
+                const SHAPE: Shape = Shape::Table(&[$(
                     $crate::schema::Key::new(first!($($text,)? stringify!($key)), <$type>::SHAPE)
                         $($(.$rule($($argument)?))+)?
-                ),+]));
+                ),+]);
             }
 
             impl Table for $name {
@@ -190,65 +189,6 @@ macro_rules! settings {
                 }
             }
         };
-
-        $crate::schema::public_conversions!($name { $($key)+ } $($schema)?);
-    };
-    ($(#[$attribute:meta])* pub struct $name:ident { $($keys:tt)+ }
-     struct $schema:ident adds { $($added:tt)+ }) => {
-        $crate::schema::settings! { pub(crate) struct $schema { $($keys)+ $($added)+ } }
-        $crate::schema::settings! {
-            $(#[$attribute])* pub struct $name { $($keys)+ } extended_by $schema
-        }
-    };
-    // `adds to url` is for newer keys that configure the connection to a URL, such as `proxy`. The
-    // public struct has no fields for these keys, so their values are stored inside the `TargetUrl`
-    // in its field `url`. Converting to the public struct therefore loses nothing. Each such key
-    // must be a field of `connection::ConnectionKeys`, which the calling module must import.
-    ($(#[$attribute:meta])* pub struct $name:ident { $($keys:tt)+ }
-     struct $schema:ident adds to $url:ident {
-        $($(#[$doc:meta])* $added:ident $(as $text:literal)?: $type:ty $(=> $rule:ident())?,)+
-    }) => {
-        $crate::schema::settings! {
-            $(#[$attribute])* pub struct $name { $($keys)+ }
-            struct $schema adds { $($(#[$doc])* pub $added $(as $text)?: $type $(=> $rule())?,)+ }
-        }
-
-        impl TryFrom<$schema> for $name {
-            type Error = String;
-
-            fn try_from(mut schema: $schema) -> Result<Self, String> {
-                let added = ConnectionKeys { $($added: schema.$added.take(),)+ ..Default::default() };
-                added.store_in(&mut schema.$url, stringify!($url))?;
-                Ok(schema.into_public())
-            }
-        }
-
-        impl From<$name> for $schema {
-            fn from(public: $name) -> Self {
-                let added = ConnectionKeys::stored_in(&public.$url);
-                $schema { $($added: added.$added,)+ ..$schema::from_public(public) }
-            }
-        }
-    };
-}
-
-/// Defines the conversions between a public struct and its schema (see [`settings!`]). Expands to
-/// nothing for a struct that has no separate schema.
-macro_rules! public_conversions {
-    ($public:ident $keys:tt) => {};
-    ($public:ident { $($key:ident)+ } $schema:ident) => {
-        impl $schema {
-            // This is called only when a public struct is serialized through its schema. `[rules]`
-            // is serialized directly, so the function is unused for that table.
-            #[allow(dead_code, reason = "unused for `[rules]`")]
-            fn from_public(public: $public) -> Self {
-                $schema { $($key: public.$key,)+ ..Default::default() }
-            }
-
-            pub(crate) fn into_public(self) -> $public {
-                $public { $($key: self.$key,)+ }
-            }
-        }
     };
 }
 
@@ -293,7 +233,7 @@ macro_rules! set_if_some {
         })+
     };
 }
-pub(crate) use {first, public_conversions, set_if_some, settings, types};
+pub(crate) use {first, set_if_some, settings, types};
 
 /// Checks that the table at `path` has a `type` key, has every key that this type requires, and has
 /// no key that is only for other types. `kind` is the value of `type`, and `all_kinds` lists its

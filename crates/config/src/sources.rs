@@ -21,7 +21,6 @@ const OVER_HTTP: &[&str] = &["page", "json"];
 
 settings! {
     /// A `[sources.NAME]` section. See `source::Sources` (feature `source`).
-    #[serde(try_from = "SourceSchema", into = "SourceSchema")]
     pub struct SourceConfig {
         /// The type of the source.
         pub kind as "type": Option<SourceType>,
@@ -65,15 +64,12 @@ settings! {
         /// The mapping from JSON fields to metrics, by metric name.
         pub metrics: BTreeMap<String, SourceMetric>
             => required_for(&["json"]).only_for(&["json", "command"]),
-    }
-    // Further keys of this section. Their values are stored inside the `TargetUrl` in `url`.
-    struct SourceSchema adds to url {
         /// A PEM file with the client certificate.
-        client_certificate: Option<PathBuf> => input_file(),
+        pub client_certificate: Option<PathBuf> => input_file().only_for(OVER_HTTP),
         /// A PEM file with its private key.
-        client_key: Option<PathBuf> => input_file(),
+        pub client_key: Option<PathBuf> => input_file().only_for(OVER_HTTP),
         /// The HTTP proxy, as for a push target.
-        proxy: Option<Secret>,
+        pub proxy: Option<Secret> => only_for(OVER_HTTP),
     }
 }
 
@@ -131,12 +127,19 @@ pub enum SourceMetricType {
 }
 
 impl SourceConfig {
-    /// Returns the connection keys. Keys without a field in `SourceConfig`, such as `proxy`, are
-    /// stored in `url`.
     fn connection(&self) -> ConnectionKeys {
-        let SourceConfig { url, headers, user, password, bearer_token, ca_file, .. } = self.clone();
-        let url_keys = ConnectionKeys::stored_in(&url);
-        ConnectionKeys { headers, user, password, bearer_token, ca_file, ..url_keys }
+        let keys = self.clone();
+        ConnectionKeys {
+            headers: keys.headers,
+            user: keys.user,
+            password: keys.password,
+            bearer_token: keys.bearer_token,
+            token: None,
+            ca_file: keys.ca_file,
+            client_certificate: keys.client_certificate,
+            client_key: keys.client_key,
+            proxy: keys.proxy,
+        }
     }
 
     pub(super) fn check(&self, name: &str, inputs: Inputs) -> Result<(), KeyError> {
@@ -182,7 +185,7 @@ impl SourceConfig {
     /// ```
     /// use tachometer::config::Config;
     /// use tachometer::source::Source;
-    /// let (config, _shared) = Config::parse_all("[sources.host]\ntype = \"host\"\nnode_id = \"n1\"")?;
+    /// let config = Config::parse("[sources.host]\ntype = \"host\"\nnode_id = \"n1\"")?;
     /// let (source, _settings) = config.sources["host"].source("host")?;
     /// assert_eq!(source.name(), "host");
     /// # Ok::<(), Box<dyn std::error::Error>>(())
@@ -297,7 +300,7 @@ impl Config {
     ///
     /// ```
     /// use tachometer::{Engine, Registry, config::Config};
-    /// let (config, _shared) = Config::parse_all("[sources.host]\ntype = \"host\"\nnode_id = \"n1\"")?;
+    /// let config = Config::parse("[sources.host]\ntype = \"host\"\nnode_id = \"n1\"")?;
     /// let engine = Engine::builder().registry(&Registry::new()).start()?;
     /// let sources = config.sources()?.expect("there is a source").start(&engine)?;
     /// assert_eq!(sources.names(), ["host"]);

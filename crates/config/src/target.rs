@@ -58,7 +58,6 @@ settings! {
     /// A `[targets.NAME]` section. See `Target` (feature `push`).
     ///
     /// [`EXAMPLE`](super::EXAMPLE) shows which keys apply to each target type.
-    #[serde(try_from = "TargetSchema", into = "TargetSchema")]
     pub struct TargetConfig {
         /// The type of the target. Required.
         pub kind as "type": Option<TargetType>,
@@ -134,12 +133,9 @@ settings! {
         /// socket, it is 8192 on Linux and 2048 elsewhere. A single longer line is sent whole.
         #[serde(deserialize_with = "crate::size::optional_bytes")]
         pub datagram_bytes: Option<usize> => only_for(&["statsd", "telegraf"]),
-    }
-    // Further keys of this section. Their values are stored inside the `TargetUrl` in `url`.
-    struct TargetSchema adds {
         /// The HTTP proxy, which is a secret because it may contain a password. `""` connects
         /// directly. By default, `HTTP_PROXY`, `HTTPS_PROXY` and `NO_PROXY` apply.
-        pub proxy: Option<Secret>,
+        pub proxy: Option<Secret> => only_for(OVER_HTTP),
         /// The series to send, as metric names, prefixes followed by `*`, or PromQL selectors
         /// (feature `promql`). An empty list keeps all series.
         pub keep: Vec<String>,
@@ -149,30 +145,6 @@ settings! {
         /// Maps a label to the metrics that lose it, by being combined over it. An entry selects
         /// metrics by name as in `keep`, and `"*"` selects all.
         pub drop_labels: BTreeMap<String, Vec<String>>,
-    }
-}
-
-impl TryFrom<TargetSchema> for TargetConfig {
-    type Error = String;
-
-    fn try_from(mut schema: TargetSchema) -> Result<Self, String> {
-        let connection = ConnectionKeys { proxy: schema.proxy.take(), ..Default::default() };
-        connection.store_in(&mut schema.url, "url")?;
-        let TargetSchema { keep, drop, drop_labels, .. } = schema.clone();
-        let filter = FilterKeys { keep, drop, drop_labels };
-        if filter != FilterKeys::default() {
-            let placeholder = TargetUrl { is_placeholder: true, ..TargetUrl::new("") };
-            *schema.url.get_or_insert(placeholder).filter = filter;
-        }
-        Ok(schema.into_public())
-    }
-}
-
-impl From<TargetConfig> for TargetSchema {
-    fn from(public: TargetConfig) -> Self {
-        let FilterKeys { keep, drop, drop_labels } = public.filter();
-        let (url, proxy) = (public.given_url().cloned(), public.connection().proxy);
-        TargetSchema { url, proxy, keep, drop, drop_labels, ..TargetSchema::from_public(public) }
     }
 }
 
@@ -228,6 +200,7 @@ pub enum TargetFormat {
 /// The aggregation temporality of an OTLP target's counters and histograms.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
 pub enum TargetTemporality {
     /// Values are totals since the series started.
     Cumulative,
@@ -237,6 +210,7 @@ pub enum TargetTemporality {
 
 /// The remote write version that a target tries first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
 pub enum TargetVersion {
     /// Version 1.0, which all receivers support.
     #[serde(rename = "1.0")]
@@ -247,17 +221,11 @@ pub enum TargetVersion {
 }
 
 impl TargetConfig {
-    /// Returns the value of the key `url`.
-    pub(super) fn given_url(&self) -> Option<&TargetUrl> {
-        self.url.as_ref().filter(|url| !url.is_placeholder)
-    }
-
-    /// Returns the filter keys, which have no fields here and are stored in the URL.
     pub(super) fn filter(&self) -> FilterKeys {
-        self.url.as_ref().map(|url| (*url.filter).clone()).unwrap_or_default()
+        let TargetConfig { keep, drop, drop_labels, .. } = self.clone();
+        FilterKeys { keep, drop, drop_labels }
     }
 
-    /// Returns the connection keys. `proxy` has no field here, and is stored in the URL.
     pub(super) fn connection(&self) -> ConnectionKeys {
         let target = self.clone();
         ConnectionKeys {
@@ -269,22 +237,16 @@ impl TargetConfig {
             ca_file: target.ca_file,
             client_certificate: target.client_certificate,
             client_key: target.client_key,
-            proxy: ConnectionKeys::stored_in(&self.url).proxy,
+            proxy: target.proxy,
         }
     }
 
     pub(super) fn check(&self, name: &str, inputs: Inputs) -> Result<(), KeyError> {
         let path = ["targets", name];
         let kind = self.kind.map(TargetType::name);
-        check_type(
-            &TargetSchema::from(self.clone()),
-            &path,
-            kind,
-            TargetType::NAMES,
-            |kind, accepted_by| {
-                format!("{kind} targets do not have this key; it is for {accepted_by}")
-            },
-        )?;
+        check_type(self, &path, kind, TargetType::NAMES, |kind, accepted_by| {
+            format!("{kind} targets do not have this key; it is for {accepted_by}")
+        })?;
         self.connection().check(&path)?;
         self.filter().check(&path)?;
         #[cfg(feature = "push")]

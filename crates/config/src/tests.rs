@@ -3,8 +3,8 @@
 use super::error::may_hold_secret;
 use super::schema::{Setting as _, Shape};
 use super::{
-    Config, EXAMPLE, NotifyConfig, NotifyType, Schema, Secret, SourceConfig, SourceType,
-    TargetConfig, TargetType,
+    Config, EXAMPLE, NotifyConfig, NotifyType, Secret, SourceConfig, SourceType, TargetConfig,
+    TargetType,
 };
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -65,12 +65,12 @@ fn keys_are_restricted_to_types_that_exist() {
 fn the_example_has_every_key_and_no_other() {
     let text = uncommented_example();
     let mut example_keys = BTreeSet::new();
-    collect_keys(Schema::SHAPE, &toml::from_str(&text).unwrap(), &[], &mut example_keys);
+    collect_keys(Config::SHAPE, &toml::from_str(&text).unwrap(), &[], &mut example_keys);
     // Find all keys by serializing to JSON, which, unlike TOML, includes the keys that are not set.
-    let mut schema: Schema = toml::from_str(&text).unwrap();
-    schema.listener.bearer_tokens.push(Secret::text("hunter2"));
+    let mut config: Config = toml::from_str(&text).unwrap();
+    config.listener.bearer_tokens.push(Secret::text("hunter2"));
     let mut all_keys = BTreeSet::new();
-    collect_keys(Schema::SHAPE, &serde_json::to_value(&schema).unwrap(), &[], &mut all_keys);
+    collect_keys(Config::SHAPE, &serde_json::to_value(&config).unwrap(), &[], &mut all_keys);
     assert_eq!(example_keys, all_keys);
     #[cfg(any(
         not(feature = "push"),
@@ -80,17 +80,17 @@ fn the_example_has_every_key_and_no_other() {
     // kind. Remove each kind in turn.
     for unset in [&["backend_token"][..], &["backend_user", "backend_password"]] {
         let lines = text.lines().filter(|line| !unset.iter().any(|key| line.starts_with(key)));
-        Config::parse_all(&lines.collect::<Vec<_>>().join("\n")).unwrap();
+        Config::parse(&lines.collect::<Vec<_>>().join("\n")).unwrap();
     }
 }
 
 #[test]
 fn the_example_has_every_default() {
-    assert_eq!(Config::parse_all(EXAMPLE).unwrap().0, Config::default());
-    assert_eq!(Config::parse_all("").unwrap().0, Config::default());
+    assert_eq!(Config::parse(EXAMPLE).unwrap(), Config::default());
+    assert_eq!(Config::parse("").unwrap(), Config::default());
     // Where a key has a default, the example uses it, even in commented-out lines.
     let text = uncommented_example();
-    let example = toml::from_str::<Schema>(&text).unwrap().split().0;
+    let example = toml::from_str::<Config>(&text).unwrap();
     let to_table = |config: &Config| toml::Table::try_from(config).unwrap();
     let mut example_recording = example.recording.clone();
     // The entries of `precision` are illustrations, and not defaults.

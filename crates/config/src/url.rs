@@ -1,33 +1,19 @@
-//! URLs that are displayed without their credentials and query string, and the connection settings
-//! that they carry.
+//! URLs that are displayed without their credentials and query string.
 
-use super::connection::ConnectionKeys;
-use super::filter::FilterKeys;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::fmt;
 
 /// A URL that is displayed without its credentials and query string, which may contain secrets.
-///
-/// A URL that was read from a file also carries the connection settings of its TOML section, such
-/// as `proxy`, because the struct for that section has no fields for them. The URL of a push target
-/// carries `keep`, `drop` and `drop_labels` too. A target that has those keys but no URL holds them
-/// in an empty placeholder. Replacing a URL discards all that it carries. A lost proxy or filter is
-/// logged when its section is used.
 #[derive(Clone, PartialEq, Eq)]
 pub struct TargetUrl {
     /// The whole URL, which must not be displayed.
     pub(super) text: String,
-    pub(super) connection: Box<ConnectionKeys>,
-    pub(super) filter: Box<FilterKeys>,
-    /// Whether the section has no URL, so that this value exists only to carry `filter`.
-    pub(super) is_placeholder: bool,
 }
 
 impl TargetUrl {
     /// Creates a URL from `text`, without validating it.
     pub fn new(text: impl Into<String>) -> Self {
-        let (connection, filter) = Default::default();
-        TargetUrl { text: text.into(), connection, filter, is_placeholder: false }
+        TargetUrl { text: text.into() }
     }
 
     /// Returns only the scheme, host and port. Use this where the path can also be secret, as in a

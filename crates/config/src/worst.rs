@@ -1,4 +1,4 @@
-//! The `[worst]` section. It is a field of [`SharedConfig`](super::SharedConfig).
+//! The `[worst]` section.
 
 use super::Span;
 use super::schema::{Table as _, settings};
@@ -11,7 +11,6 @@ settings! {
     /// The `[worst]` section: ranks the values of a label by a metric, such as Raft groups by their
     /// commit latency. Separate series are exported only for the worst values, and the series of
     /// all other values are combined into a remainder. See [`Worst`].
-    #[non_exhaustive]
     pub struct WorstConfig {
         /// The label whose values are ranked. If unset, every series is exported.
         pub label: Option<String>,

@@ -18,10 +18,6 @@ impl Target {
     /// target's format is. Starting the pusher fails if a selector is invalid. One that has matched
     /// no series after 30 seconds, or when the pusher stops, is logged.
     ///
-    /// A loaded `TargetConfig` holds `keep`, `drop` and `drop_labels` inside its `url`, so code
-    /// that replaces the `url` removes them, which is logged. Set `TACHOMETER_TARGETS_NAME_URL`
-    /// instead, or filter the resulting `Target`.
-    ///
     /// ```
     /// let target = tachometer::Target::statsd("127.0.0.1:8125")
     ///     .keep_series(["raft_*", "http_requests_total"])

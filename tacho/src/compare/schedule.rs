@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 use anyhow::bail;
 use serde::Serialize;
 use tachometer::Registry;
-use tachometer::config::{Config, ProcessConfig, SharedConfig};
+use tachometer::config::{Config, ProcessConfig};
 use tachometer::rules::RuleFile;
 
 use super::Round;
@@ -93,8 +93,6 @@ pub struct Rounds {
 pub struct TrialRunner<'a, S: System> {
     args: &'a S::Args,
     config: Config,
-    /// The process-wide sections of the configuration.
-    shared: SharedConfig,
     /// The rules given with `--rules`, unless `config` has their paths.
     rules: Option<Vec<RuleFile>>,
     trial_duration: Duration,
@@ -107,12 +105,11 @@ pub struct TrialRunner<'a, S: System> {
 impl<'a, S: System> TrialRunner<'a, S> {
     pub fn new(args: &'a S::Args) -> anyhow::Result<Self> {
         let flags = args.run_args();
-        let (mut config, shared) = settings::load(flags.config.as_deref())?;
+        let mut config = settings::load(flags.config.as_deref())?;
         let rules = alerts::configure_rules(&mut config, &flags.rules)?;
         Ok(Self {
             args,
             config,
-            shared,
             rules,
             trial_duration: flags.duration.unwrap_or(DEFAULT_TRIAL_DURATION),
             stalled: StallCounts::default(),
@@ -233,7 +230,6 @@ impl<'a, S: System> TrialRunner<'a, S> {
         let listen = self.args.run_args().listen.clone().unwrap_or(Listen::Off);
         let monitor = Monitor::start_configured(
             &self.config,
-            &self.shared,
             Some(listen),
             self.rules.clone(),
             S::DESCRIPTOR.built_in_rules,

@@ -12,6 +12,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Args;
+use tachometer::config::Config;
 use tachometer::query::{Settings, Source};
 use tachometer_diagnosis::{Layout, survey};
 
@@ -87,7 +88,7 @@ pub fn run(args: &DiagnoseArgs) -> ExitCode {
 fn diagnose(args: &DiagnoseArgs, report: &mut Report) -> anyhow::Result<()> {
     report.time_ms = args.at;
     let url = input::url(args)?;
-    let (history, shared) = args.access.load(url.as_deref())?;
+    let Config { history, rules, .. } = args.access.load(url.as_deref())?;
     let input = if url.is_some() || args.directories.is_empty() {
         Input::of_server(args, crate::access::client(&history)?)?
     } else {
@@ -98,8 +99,8 @@ fn diagnose(args: &DiagnoseArgs, report: &mut Report) -> anyhow::Result<()> {
     let source = Mapped::new(input.source.clone());
     let mut settings = Settings::default();
     settings.time_limit = history.backend_time_limit.map_or(settings.time_limit, |span| span.0);
-    let latency = args.expected_latency.or(shared.expected_latency.map(|span| span.0));
-    let roles = Vec::from_iter(shared.label_roles.into_iter().chain(args.label_roles.clone()));
+    let latency = args.expected_latency.or(rules.expected_latency.map(|span| span.0));
+    let roles = Vec::from_iter(rules.label_roles.into_iter().chain(args.label_roles.clone()));
     let read = |source: &dyn Source| survey(source, input.time_ms, &settings, latency, &roles);
     let found = match &input.mirror {
         Some(mirror) => mirror.refresh(input.time_ms).map_err(Into::into).and_then(|()| {

@@ -49,7 +49,7 @@ use std::time::Duration;
 use anyhow::Context;
 use parking_lot::Mutex;
 use tachometer::catalogue::fleet::FleetMetrics;
-use tachometer::config::{BackendFlags, Config, EngineConfig, SharedConfig, Span};
+use tachometer::config::{BackendFlags, Config, EngineConfig, Span};
 use tachometer::declare::Bundle;
 use tachometer::query::{Settings, Source};
 use tachometer::rules::{RuleFile, RuleManager};
@@ -116,8 +116,8 @@ struct WatcherContext {
     backend_flags: BackendFlags,
     /// The contents of the configuration file when it was last read, even if they were invalid.
     config_text: Option<Vec<u8>>,
-    /// The process-wide sections of the last configuration that could be loaded.
-    process_sections: SharedConfig,
+    /// The last configuration that could be loaded, without its sources.
+    fixed_sections: Config,
     command_line_targets: Vec<Target>,
     /// The scrape interval of targets that do not configure one.
     default_interval: Duration,
@@ -148,7 +148,10 @@ impl Fleet {
     fn assemble(args: &FleetArgs, environment: Environment) -> anyhow::Result<(Self, Watcher)> {
         // Read the text before the configuration is loaded, so that no change is missed.
         let config_text = args.config.as_deref().and_then(watcher::read_config_text);
-        let (mut config, process_sections) = load_config(args)?;
+        let flags = args.credentials.flags(args.backend.as_deref());
+        let mut config = settings::load_with(args.config.as_deref(), &flags)?;
+        let fixed_sections = without_sources(config.clone());
+        apply_arguments(&mut config, args)?;
         let target_configs = targets::merge(&args.targets, &config, args.interval)?;
         let backend = Watched::configured(&config.history)?;
         anyhow::ensure!(
@@ -159,7 +162,7 @@ impl Fleet {
             // Rules and notifications require this. The monitor still starts no history.
             config.history.enabled = true;
             config.history.directory = None;
-            if process_sections.has_canaries() {
+            if !config.canary.is_empty() {
                 terminal::log_line(
                     "the rules read only the backend, so a canary pages only if the backend scrapes this fleet",
                 );
@@ -167,13 +170,13 @@ impl Fleet {
         }
 
         let rules = alerts::configure_rules(&mut config, &args.rules)?;
-        let uses_built_in_rules = settings::allows_built_in(rules.as_deref(), &process_sections);
-        let mut sections = process_sections.clone();
-        sections.expected_latency = args.expected_latency.map(Span).or(sections.expected_latency);
-        sections.label_roles.extend(args.label_roles.iter().cloned());
-        let listener = listen::settings(args.listen.clone(), &config.listener);
+        let uses_built_in_rules = settings::allows_built_in(rules.as_deref(), &config);
+        let latency = args.expected_latency.map(Span);
+        config.rules.expected_latency = latency.or(config.rules.expected_latency);
+        config.rules.label_roles.extend(args.label_roles.iter().cloned());
+        config.listener = listen::settings(args.listen.clone(), &config.listener);
         // Give the monitor no sources. The fleet manages them itself, so that it can reload them.
-        let monitor_config = Config { sources: TargetConfigs::new(), listener, ..config };
+        let monitor_config = without_sources(config);
         let mut builder = Monitor::builder();
         if let Some(clock) = &environment.clock {
             builder = builder.manual(clock).process_metrics(false);
@@ -193,7 +196,7 @@ impl Fleet {
         // A backend has the fleet's own series only if it scrapes the fleet.
         let own_bundle = backend.is_none().then(FleetMetrics::declaration);
         let fleet_rules = || bundle_rules(own_bundle, args.interval, backend.is_some());
-        let mut monitor = settings::start(builder, monitor_config, sections, rules, fleet_rules)?;
+        let mut monitor = settings::start(builder, monitor_config, rules, fleet_rules)?;
         let registry = monitor.engine().registry().clone();
         let local_source = monitor.rules().map(RuleManager::source);
         let source: Arc<dyn Source> = match (monitor.config().history.backend()?, local_source) {
@@ -249,9 +252,9 @@ impl Fleet {
         let context = WatcherContext {
             environment,
             config_file: args.config.clone(),
-            backend_flags: args.credentials.flags(args.backend.as_deref()),
+            backend_flags: flags,
             config_text,
-            process_sections,
+            fixed_sections,
             command_line_targets: args.targets.clone(),
             default_interval: args.interval,
             active_targets,
@@ -294,10 +297,13 @@ impl Fleet {
     }
 }
 
-/// Loads the configuration and applies the command line's overrides.
-fn load_config(args: &FleetArgs) -> anyhow::Result<(Config, SharedConfig)> {
-    let flags = args.credentials.flags(args.backend.as_deref());
-    let (mut config, shared) = settings::load_with(args.config.as_deref(), &flags)?;
+fn without_sources(mut config: Config) -> Config {
+    config.sources.clear();
+    config
+}
+
+/// Adapts the loaded configuration to the command line.
+fn apply_arguments(config: &mut Config, args: &FleetArgs) -> anyhow::Result<()> {
     if config.engine.interval == EngineConfig::default().interval {
         // Take one snapshot per scrape interval, because each snapshot also evaluates the rules. No
         // scraped data is lost: a source requests an extra snapshot if its last result is not in a
@@ -314,7 +320,7 @@ fn load_config(args: &FleetArgs) -> anyhow::Result<(Config, SharedConfig)> {
     if args.backend.is_some() || config.history.backend.is_some() && !has_targets {
         config.history.enabled = false;
     }
-    Ok((config, shared))
+    Ok(())
 }
 
 /// Returns the rules of `bundles`, for targets that are scraped every `interval`.

@@ -65,11 +65,9 @@ pub fn merge(
     interval: Duration,
 ) -> anyhow::Result<TargetConfigs> {
     let from_flags = targets.iter().map(|target| {
-        let source = SourceConfig {
-            kind: Some(SourceType::Page),
-            url: Some(TargetUrl::new(target.url.clone())),
-            ..SourceConfig::default()
-        };
+        let mut source = SourceConfig::default();
+        source.kind = Some(SourceType::Page);
+        source.url = Some(TargetUrl::new(target.url.clone()));
         (target.name.clone(), source)
     });
     let from_config = config.sources.iter().map(|(name, source)| (name.clone(), source.clone()));
@@ -167,8 +165,7 @@ mod tests {
 
     #[test]
     fn duplicate_names_are_rejected() {
-        let (config, _) =
-            Config::parse_all("[sources.n1]\ntype = \"page\"\nurl = \"http://b:1/\"").unwrap();
+        let config = Config::parse("[sources.n1]\ntype = \"page\"\nurl = \"http://b:1/\"").unwrap();
         let targets = ["n1=a:1".parse().unwrap()];
         let error = merge(&targets, &config, Duration::from_secs(5)).unwrap_err();
         assert!(error.to_string().contains("\"n1\""), "{error}");

@@ -269,12 +269,12 @@ impl Watcher {
     /// Loads `file` and applies its targets. All other sections are applied only at startup.
     fn apply_config(&mut self, file: &Path) -> anyhow::Result<()> {
         let context = &mut self.context;
-        let (config, sections) = context.backend_flags.load(Some(file))?;
-        if sections != context.process_sections {
-            context.process_sections = sections;
+        let config = context.backend_flags.load(Some(file))?;
+        let sections = super::without_sources(config.clone());
+        if sections != context.fixed_sections {
+            context.fixed_sections = sections;
             terminal::log_line(format_args!(
-                "{}: changes to process-wide sections, such as [budget] and [canary], take \
-                 effect only after a restart",
+                "{}: changes outside [sources] take effect only after a restart",
                 file.display()
             ));
         }
@@ -360,7 +360,7 @@ pub(super) fn read_config_text(file: &Path) -> Option<Vec<u8>> {
     match read_file(file, MAX_CONFIG_BYTES) {
         // Represent an oversized file by a NUL byte, which differs from every valid configuration.
         // The error is then reported exactly once: one update sees a change and calls
-        // `Config::load_all`, which fails, and later updates see no change.
+        // `Config::load`, which fails, and later updates see no change.
         Err(error) if error.kind() == ErrorKind::FileTooLarge => Some(vec![0]),
         result => result.ok(),
     }

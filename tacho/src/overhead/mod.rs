@@ -98,7 +98,7 @@ impl fmt::Display for Overhead {
 /// Profiles a cluster with metrics, and then one without.
 pub async fn measure<S: System>(args: &S::Args) -> anyhow::Result<Overhead> {
     let flags = args.run_args();
-    let (mut config, shared) = settings::load(flags.config.as_deref())?;
+    let mut config = settings::load(flags.config.as_deref())?;
     let rules = alerts::configure_rules(&mut config, &flags.rules)?;
     let sample_every = config.recording.sample_every;
     let duration = flags.duration.unwrap_or(DEFAULT_DURATION);
@@ -106,13 +106,8 @@ pub async fn measure<S: System>(args: &S::Args) -> anyhow::Result<Overhead> {
 
     // Scrapes are part of the measurement only if the user asks for a listener.
     let listen = flags.listen.clone().unwrap_or(Listen::Off);
-    let monitor = Monitor::start_configured(
-        &config,
-        &shared,
-        Some(listen),
-        rules,
-        S::DESCRIPTOR.built_in_rules,
-    )?;
+    let monitor =
+        Monitor::start_configured(&config, Some(listen), rules, S::DESCRIPTOR.built_in_rules)?;
     eprintln!("profiling the cluster with metrics for {duration:?}");
     let instrumented = session.run(Some(monitor.registry()), duration).await;
     monitor.finish(&[]);

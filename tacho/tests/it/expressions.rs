@@ -39,14 +39,11 @@ fn all_rules() -> Vec<(String, String)> {
         files.push(roster_rules(scraper, Duration::from_secs(25)));
     }
     fix_roles(&mut files, &[("datacenter".to_owned(), "cluster".to_owned())].into());
-    for suggested in [AlertConfig::raft(), AlertConfig::hotstuff2()] {
+    for mut config in [AlertConfig::raft(), AlertConfig::hotstuff2()] {
         let long = Some(Span::from_secs(90));
-        let config = AlertConfig {
-            max_block_time: long,
-            network_latency: long,
-            min_throughput: Some(1.0),
-            ..suggested
-        };
+        config.max_block_time = long;
+        config.network_latency = long;
+        config.min_throughput = Some(1.0);
         config.move_limits(&mut files);
         files.push(config.rules().expect("valid thresholds"));
     }

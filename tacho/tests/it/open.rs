@@ -302,9 +302,9 @@ fn run_and_open(leader: f64, builder: MonitorBuilder) -> (Process, String, Strin
     raft.running.set(1.0);
     raft.current_leader.set(leader);
     let text = format!("push.flush_within = '2m'\nhistory.directory = {:?}", folder.path());
-    let (config, shared) = Config::parse_all(&text).expect("settings");
+    let config = Config::parse(&text).expect("settings");
     // A pause of the machine would fire `ProcessPaused`.
-    let builder = builder.config(config, shared).process_metrics(false);
+    let builder = builder.config(config).process_metrics(false);
     let monitor = builder.registry(&registry).manual(&clock).start_without_listener();
     let monitor = monitor.expect("the monitor starts");
     for _ in 0..60 {
@@ -385,8 +385,8 @@ fn limits_follow_the_latency_that_the_process_expected() {
         "push.flush_within = '2m'\nrules.expected_latency = '20ms'\nhistory.directory = {:?}",
         folder.path()
     );
-    let (config, shared) = Config::parse_all(&text).expect("settings");
-    let builder = Monitor::builder().config(config, shared).registry(&registry).manual(&clock);
+    let config = Config::parse(&text).expect("settings");
+    let builder = Monitor::builder().config(config).registry(&registry).manual(&clock);
     let monitor = builder.start_without_listener().expect("the monitor starts");
     for _ in 0..400 {
         // Slower than expected, but within the default limit.

@@ -30,9 +30,9 @@ pub fn write_history(directory: &Path, ending: &str) {
     };
     let nodes = ["orders", "payments"].map(start);
     let text = format!("push.flush_within = '2m'\nhistory.directory = {directory:?}");
-    let (config, shared) = Config::parse_all(&text).expect("settings");
+    let config = Config::parse(&text).expect("settings");
     let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
-    let builder = Monitor::builder().config(config, shared).process_metrics(false);
+    let builder = Monitor::builder().config(config).process_metrics(false);
     let monitor = builder.registry(&registry).manual(&clock).start_without_listener();
     let monitor = monitor.expect("the monitor starts");
     let next_second = || {
@@ -92,8 +92,8 @@ fn a_panic_is_told_from_the_stop_that_follows_it() {
     run_isolated(|| {
         let folder = tempfile::tempdir().expect("a folder");
         let text = format!("engine.interval = '1h'\nhistory.directory = {:?}", folder.path());
-        let (config, shared) = Config::parse_all(&text).expect("settings");
-        let builder = Monitor::builder().config(config, shared).registry(&Registry::new());
+        let config = Config::parse(&text).expect("settings");
+        let builder = Monitor::builder().config(config).registry(&Registry::new());
         let run = move || {
             let _monitor = builder.start_without_listener().expect("the monitor starts");
             panic!("a bug");

@@ -49,14 +49,16 @@ impl AlertConfig {
     ///
     /// ```
     /// use tachometer::rules::recipes::{AlertConfig, Span};
-    /// let config = AlertConfig { max_block_time: Some(Span::from_secs(2)), ..AlertConfig::default() };
+    /// let mut config = AlertConfig::default();
+    /// config.max_block_time = Some(Span::from_secs(2));
     /// let file = config.rules()?;
     /// let rule = &file.groups()[0].rules()[0];
     /// assert_eq!(rule.query().text(), "(1 / rate(hotstuff_blocks_committed_total[1m]) and hotstuff_blocks_committed_total offset 1m) > 2");
     /// // The same rules as YAML, for example for Prometheus.
     /// assert!(file.to_yaml().contains("alert: ConsensusBlockTimeHigh"));
     ///
-    /// let error = AlertConfig { cpu: Some(90.0), ..AlertConfig::default() }.rules().unwrap_err();
+    /// config.cpu = Some(90.0);
+    /// let error = config.rules().unwrap_err();
     /// assert!(error.to_string().contains("cpu: 90 is no threshold"), "{error}");
     /// # Ok::<(), tachometer::rules::recipes::RecipeError>(())
     /// ```

@@ -16,22 +16,20 @@ use tachometer_catalogue::unbundled::{monitoring, unheard};
 fn emitted() -> BTreeSet<String> {
     let mut bundles = declarations();
     bundles.extend(unheard::rules(&declarations()));
-    let every_threshold = AlertConfig {
-        max_block_time: Some(Span::from_secs(1)),
-        view_change_rate: Some(1.0),
-        min_throughput: Some(1.0),
-        peer_disconnect_rate: Some(1.0),
-        message_loss_rate: Some(0.5),
-        network_latency: Some(Span::from_secs(1)),
-        cpu: Some(0.5),
-        memory: Some(0.5),
-        disk: Some(0.5),
-        byzantine_rate: Some(1.0),
-        safety_violations: Some(1),
-        liveness_timeouts: Some(1),
-        stale_data: Some(Span::from_secs(10)),
-        ..AlertConfig::default()
-    };
+    let mut every_threshold = AlertConfig::default();
+    every_threshold.max_block_time = Some(Span::from_secs(1));
+    every_threshold.view_change_rate = Some(1.0);
+    every_threshold.min_throughput = Some(1.0);
+    every_threshold.peer_disconnect_rate = Some(1.0);
+    every_threshold.message_loss_rate = Some(0.5);
+    every_threshold.network_latency = Some(Span::from_secs(1));
+    every_threshold.cpu = Some(0.5);
+    every_threshold.memory = Some(0.5);
+    every_threshold.disk = Some(0.5);
+    every_threshold.byzantine_rate = Some(1.0);
+    every_threshold.safety_violations = Some(1);
+    every_threshold.liveness_timeouts = Some(1);
+    every_threshold.stale_data = Some(Span::from_secs(10));
     let files = [
         RuleFile::of_bundles("all.yml", &bundles).unwrap(),
         every_threshold.rules().unwrap(),

@@ -4,7 +4,7 @@ use super::CanaryConfig;
 use crate::check::Inputs;
 use crate::error::KeyError;
 use crate::schema::set_if_some;
-use crate::{SharedConfig, Span};
+use crate::{Config, Span};
 use std::time::Duration;
 use tachometer_adapters::canary::{Canary, CanaryBuilder};
 use tachometer_engine::{Error, Registry};
@@ -42,14 +42,14 @@ impl Drop for Canaries {
     }
 }
 
-impl SharedConfig {
+impl Config {
     /// Starts a canary for each `[canary.NAME]`. This is for the monitor, and is not part of the public API.
     #[doc(hidden)]
     pub fn start_canaries(&self, registry: &Registry) -> Result<Canaries, Error> {
         let mut canaries = Canaries::default();
-        for (name, section) in &self.canaries {
+        for (name, section) in &self.canary {
             let (builder, attempt) = section
-                .instantiate(name, self.expected_latency, Inputs::Read)
+                .instantiate(name, self.rules.expected_latency, Inputs::Read)
                 .map_err(|error| error.into_setting_error("canary"))?;
             #[cfg(feature = "source")]
             let attempt = {

@@ -23,26 +23,31 @@ fn the_configured_budget_applies_to_running_components() {
 
         let path = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("budget.toml");
         std::fs::write(&path, "[budget]\nmemory = 16_000_000\nprocessor = 0.05\n").unwrap();
-        let (_, shared) = Config::load_all(Some(&path)).unwrap();
-        assert_eq!(shared.budget, BudgetConfig::load(Some(&path)).unwrap());
-        shared.apply().unwrap();
+        let config = Config::load(Some(&path)).unwrap();
+        config.apply_process_wide().unwrap();
         let (memory, cpu) = (&stats()["memory"], &stats()["processor"]);
         assert_eq!(memory["limit_bytes"], 16_000_000);
         assert_eq!(memory["history"]["limit_bytes"], 8_000_000, "half of the budget");
         assert_eq!(memory["requests"]["limit_bytes"], 8_000_000);
         assert_eq!(cpu["limit"], 0.05);
 
-        let error = BudgetConfig { memory: Some(1_000), processor: None }.apply().unwrap_err();
+        Config::default().apply_process_wide().unwrap();
+        assert_eq!(stats()["memory"]["limit_bytes"], 16_000_000, "an empty section is skipped");
+
+        let mut budget = BudgetConfig::default();
+        budget.memory = Some(1_000);
+        let error = budget.apply().unwrap_err();
         assert!(
             error.to_string().contains("1000 bytes is below the minimum of 1048576"),
             "{error}"
         );
-        let error = BudgetConfig { memory: None, processor: Some(0.0) }.apply().unwrap_err();
+        (budget.memory, budget.processor) = (None, Some(0.0));
+        let error = budget.apply().unwrap_err();
         assert!(error.to_string().contains("a fraction of one CPU"), "{error}");
         std::fs::write(&path, "[budget]\nmemory = \"much\"\n").unwrap();
-        let error = BudgetConfig::load(Some(&path)).unwrap_err().to_string();
+        let error = Config::load(Some(&path)).unwrap_err().to_string();
         assert!(error.contains("budget.toml") && error.contains("line 2"), "{error}");
-        let error = Config::parse_all("[budget]\nprocesor = 1").unwrap_err().to_string();
+        let error = Config::parse("[budget]\nprocesor = 1").unwrap_err().to_string();
         assert!(error.contains("line 2") && error.contains("`processor`"), "{error}");
     });
 }

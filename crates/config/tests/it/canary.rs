@@ -23,16 +23,16 @@ fn a_bad_setting_is_refused_with_its_key_and_a_remedy() {
         (with_url("labels = { le = 'x' }"), ".labels", "\"le\""),
         (with_url("user = 'me'"), ".user", "`password`"),
     ] {
-        let error = Config::parse_all(&format!("[canary.write]\n{keys}")).unwrap_err();
+        let error = Config::parse(&format!("[canary.write]\n{keys}")).unwrap_err();
         assert!(error.reason.starts_with(&format!("`canary.write{key}`: ")), "{keys}: {error}");
         assert!(error.reason.contains(remedy) && error.place.is_some(), "{keys}: {error}");
     }
 
-    let error = Config::parse_all(&format!("[canary.'']\n{}", with_url(""))).unwrap_err();
+    let error = Config::parse(&format!("[canary.'']\n{}", with_url(""))).unwrap_err();
     assert!(error.reason.contains("name the canary"), "{error}");
     let many =
         Vec::from_iter((0..101).map(|number| format!("[canary.c{number}]\n{}", with_url(""))));
-    let error = Config::parse_all(&many.concat()).unwrap_err();
+    let error = Config::parse(&many.concat()).unwrap_err();
     assert!(error.reason.contains("the limit is 100"), "{error}");
 }
 
@@ -40,8 +40,8 @@ fn a_bad_setting_is_refused_with_its_key_and_a_remedy() {
 fn secrets_are_read_only_for_startup_and_are_never_shown() {
     let text = "[canary.write]\nurls = ['http://n1.invalid/?key=hunter2']\n\
                 headers = { X-Key = 'hunter2' }\nbearer_token = { file = '/missing/token' }";
-    let (config, shared) = Config::parse_all(text).unwrap();
-    assert!(!format!("{shared:?}").contains("hunter2"));
-    let error = config.check_for_startup(&shared).unwrap_err();
+    let config = Config::parse(text).unwrap();
+    assert!(!format!("{config:?}").contains("hunter2"));
+    let error = config.check_for_startup().unwrap_err();
     assert!(error.reason.starts_with("`canary.write.bearer_token`"), "{error}");
 }

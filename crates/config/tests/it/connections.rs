@@ -1,6 +1,6 @@
 //! Sources, notifiers, push targets and the query backend have the same connection keys.
 
-use tachometer::config::Config;
+use tachometer::config::{Config, TargetUrl};
 use tachometer::source::PollLimits;
 use test_support::push::fake::{FakeServer, send_text};
 
@@ -14,8 +14,7 @@ const SECTIONS: [(&str, &str); 4] = [
 ];
 
 fn startup_error(text: &str) -> String {
-    let checked =
-        Config::parse_all(text).and_then(|(config, shared)| config.check_for_startup(&shared));
+    let checked = Config::parse(text).and_then(|config| config.check_for_startup());
     checked.unwrap_err().to_string()
 }
 
@@ -37,9 +36,9 @@ fn every_section_applies_its_credentials_certificate_and_proxy() {
         let error = startup_error(&section_with(&["proxy = 'socks5://u:hunter2@proxy:1080'"]));
         assert!(error.contains("only http:// proxies") && !error.contains("hunter2"), "{error}");
 
-        let (config, _) = Config::parse_all(&pair).unwrap();
+        let config = Config::parse(&pair).unwrap();
         let serialized = toml::to_string(&config).unwrap();
-        assert_eq!(Config::parse_all(&serialized).unwrap().0, config);
+        assert_eq!(Config::parse(&serialized).unwrap(), config);
     }
     let history_section = SECTIONS[3].0;
     let both = "backend_user = 'u'\nbackend_password = 'p'\nbackend_token = 't'";
@@ -47,16 +46,32 @@ fn every_section_applies_its_credentials_certificate_and_proxy() {
     let expected = "`history.backend_token`: the credentials conflict; expected one of `backend_user` with \
                     `backend_password`, `backend_token`, or an Authorization header";
     assert!(error.ends_with(expected), "{error}");
-    // Unlike the other sections, the backend accepts a token together with an Authorization header.
-    let token_and_header = "backend_token = 't'\nbackend_headers = { Authorization = 'Bearer t' }";
-    let (config, _) = Config::parse_all(&format!("{history_section}\n{token_and_header}")).unwrap();
-    assert!(config.history.backend().unwrap().is_some());
-    let error = startup_error("[sources.s]\ntype = 'host'\nproxy = 'proxy:3128'");
-    assert!(error.contains("no `url`"), "{error}");
 }
 
 #[test]
-fn a_source_uses_its_proxy_and_rereads_its_token() {
+fn a_backend_with_a_token_and_an_authorization_header_is_refused() {
+    let keys = "backend_token = 't'\nbackend_headers = { Authorization = 'Bearer t' }";
+    let error = Config::parse(&format!("{}\n{keys}", SECTIONS[3].0)).unwrap_err().to_string();
+    assert!(error.contains("`history.backend_token`: the credentials conflict"), "{error}");
+}
+
+#[test]
+fn a_proxy_is_refused_where_nothing_would_use_it() {
+    for (text, expected) in [
+        ("[sources.s]\ntype = 'host'\nproxy", "`sources.s.proxy`: a source of type \"host\" does"),
+        ("[notify.n]\ntype = 'log'\nproxy", "`notify.n.proxy`: a handler of type \"log\" does"),
+        ("[targets.t]\ntype = 'statsd'\nproxy", "`targets.t.proxy`: statsd targets do not"),
+        ("[history]\n\nbackend_proxy", "`history.backend_proxy`: this key requires `backend`"),
+    ] {
+        let error = Config::parse(&format!("{text} = 'proxy:3128'")).unwrap_err().to_string();
+        assert!(error.contains("line 3") && error.contains(expected), "{error}");
+    }
+    // This target takes its URL from the environment.
+    Config::parse("[targets.t]\ntype = 'otlp'\nproxy = 'proxy:3128'").unwrap();
+}
+
+#[test]
+fn a_source_keeps_its_proxy_with_a_new_url_and_rereads_its_token() {
     let token = test_support::http::tools::folder("config-token").join("token");
     std::fs::write(&token, "one").unwrap();
     let proxy = FakeServer::with_handler("127.0.0.1:0", |_, stream| {
@@ -66,10 +81,12 @@ fn a_source_uses_its_proxy_and_rereads_its_token() {
         );
     });
     let text = format!(
-        "[sources.s]\ntype = 'page'\nurl = 'http://a.invalid/metrics'\nproxy = '{}'\nbearer_token.file = {token:?}",
+        "[sources.s]\ntype = 'page'\nurl = 'http://old.invalid/metrics'\nproxy = '{}'\nbearer_token.file = {token:?}",
         proxy.address
     );
-    let (mut source, _) = Config::parse_all(&text).unwrap().0.sources["s"].source("s").unwrap();
+    let mut section = Config::parse(&text).unwrap().sources.remove("s").unwrap();
+    section.url = Some(TargetUrl::new("http://a.invalid/metrics"));
+    let (mut source, _) = section.source("s").unwrap();
     let mut limits = PollLimits::default();
     limits.time = test_support::loopback::WAIT_TIMEOUT;
     for (index, secret) in ["one", "two"].into_iter().enumerate() {

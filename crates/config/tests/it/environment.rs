@@ -24,10 +24,7 @@ fn the_environment_overrides_single_keys() {
     assert_eq!(config.listener.address, "[::1]:0");
     assert_eq!(config.process.max_shards, Some(7));
     assert_eq!(names.len(), 5, "every variable except HOME");
-    assert_eq!(
-        Config::parse_with(text, NO_VARIABLES).unwrap().0,
-        Config::parse_all(text).unwrap().0
-    );
+    assert_eq!(Config::parse_with(text, NO_VARIABLES).unwrap().0, Config::parse(text).unwrap());
 }
 
 #[test]

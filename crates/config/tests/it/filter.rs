@@ -4,7 +4,7 @@ use tachometer::config::{Config, TargetUrl};
 use tachometer::{Listener, Monitor, Registry};
 use test_support::http::{client::get, tools};
 use test_support::loopback::uninterrupted;
-use test_support::process::isolated_stderr;
+use test_support::push::fake::{FakeServer, send_text};
 use test_support::{manual_engine, run_isolated};
 
 fn registry() -> Registry {
@@ -51,14 +51,14 @@ fn a_target_at_a_unix_socket_is_filtered_by_the_file_or_the_environment() {
     socket.set_read_timeout(Some(test_support::loopback::WAIT_TIMEOUT)).unwrap();
     let target =
         format!("[targets.agent]\ntype = 'statsd'\naddress = 'unix://{}'\n", path.display());
-    let (from_file, _) = Config::parse_all(&format!("{target}{KEYS}")).unwrap();
+    let from_file = Config::parse(&format!("{target}{KEYS}")).unwrap();
     let variables = [
         ("TACHOMETER_TARGETS_AGENT_KEEP", "sent_*"),
         ("TACHOMETER_TARGETS_AGENT_DROP", "{peer=\"c\"}"),
         ("TACHOMETER_TARGETS_AGENT_DROP_LABELS_PEER", "sent_total"),
     ];
     assert_eq!(Config::parse_with(&target, variables).unwrap().0, from_file);
-    assert_eq!(Config::parse_all(&toml::to_string(&from_file).unwrap()).unwrap().0, from_file);
+    assert_eq!(Config::parse(&toml::to_string(&from_file).unwrap()).unwrap(), from_file);
     let description = from_file.description();
     let expected = format!("statsd at unix://{}, every 10s; only sent_*; without", path.display());
     assert!(description.contains(&expected), "{description}");
@@ -75,10 +75,10 @@ fn a_target_at_a_unix_socket_is_filtered_by_the_file_or_the_environment() {
 
 #[test]
 fn a_filter_does_not_stand_in_for_a_url() {
-    let error = Config::parse_all(&format!("[targets.a]\ntype = 'victoria-metrics'\n{KEYS}"));
+    let error = Config::parse(&format!("[targets.a]\ntype = 'victoria-metrics'\n{KEYS}"));
     assert!(error.unwrap_err().to_string().contains("has no `url`"));
     // This target takes its URL from the environment.
-    Config::parse_all(&format!("[targets.a]\ntype = 'otlp'\n{KEYS}")).unwrap();
+    Config::parse(&format!("[targets.a]\ntype = 'otlp'\n{KEYS}")).unwrap();
 }
 
 #[test]
@@ -93,7 +93,7 @@ fn an_invalid_selector_is_refused_with_its_file_and_line() {
             ("drop_labels.peer = []", 3, "no metrics are given"),
         ] {
             std::fs::write(&path, format!("{section}{keys}\n")).unwrap();
-            let error = Config::load_all(Some(&path)).unwrap_err().to_string();
+            let error = Config::load(Some(&path)).unwrap_err().to_string();
             assert!(error.contains(&format!("settings.toml, line {line},")), "{error}");
             assert!(error.contains(expected), "{error}");
         }
@@ -103,28 +103,21 @@ fn an_invalid_selector_is_refused_with_its_file_and_line() {
 }
 
 #[test]
-fn a_filter_or_proxy_that_is_lost_with_its_url_is_logged() {
-    let Some(log) = isolated_stderr(|| {
-        let engine = manual_engine(&registry());
-        let proxy = "proxy = 'http://127.0.0.1:2'\n";
-        let both = format!("{proxy}{KEYS}");
-        for (name, keys) in
-            [("filtered", KEYS), ("proxied", proxy), ("plain", ""), ("intact", &both)]
-        {
-            let table = "type = 'otlp'\nurl = 'http://127.0.0.1:1'";
-            let (mut config, _) =
-                Config::parse_all(&format!("[targets.{name}]\n{table}\n{keys}")).unwrap();
-            if name != "intact" {
-                let url = TargetUrl::new("http://127.0.0.1:3");
-                config.targets.get_mut(name).unwrap().url = Some(url);
-            }
-            // No pusher is started, so nothing is sent.
-            drop(config.pusher(&engine).unwrap());
-        }
-    }) else {
-        return;
-    };
-    assert!(log.contains("the filter of `targets.filtered` is not used"), "{log}");
-    assert!(log.contains("the proxy of `targets.proxied` is not used"), "{log}");
-    assert_eq!(log.matches("is not used").count(), 2, "{log}");
+fn a_target_keeps_its_filter_and_proxy_with_a_new_url() {
+    let proxy = FakeServer::with_handler("127.0.0.1:0", |_, stream| {
+        send_text(stream, "HTTP/1.1 204 No Content\r\n\r\n");
+    });
+    let table = "[targets.a]\ntype = 'http'\nformat = 'text'\nurl = 'http://old.invalid/'";
+    let mut config =
+        Config::parse(&format!("{table}\nproxy = '{}'\n{KEYS}", proxy.address)).unwrap();
+    config.targets.get_mut("a").unwrap().url = Some(TargetUrl::new("http://new.invalid/"));
+
+    let engine = manual_engine(&registry());
+    let pusher = config.pusher(&engine).unwrap().unwrap();
+    let pusher = pusher.flush_within(test_support::loopback::WAIT_TIMEOUT).start().unwrap();
+    assert!(pusher.stop().is_complete());
+    let request = &proxy.requests()[0];
+    assert!(request.head.starts_with("POST http://new.invalid/ "), "{}", request.head);
+    let samples: Vec<_> = request.body.lines().filter(|line| !line.starts_with('#')).collect();
+    assert_eq!(samples, ["sent_total 21"]);
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 use tachometer::config::{Config, ConfigError};
 
 pub fn error_of(text: &str) -> ConfigError {
-    Config::parse_all(text).expect_err(text)
+    Config::parse(text).expect_err(text)
 }
 
 #[test]
@@ -51,24 +51,23 @@ fn errors_name_the_configuration_file() {
     let directory = std::env::temp_dir().join(format!("tachometer-config-{}", std::process::id()));
     std::fs::create_dir_all(&directory).unwrap();
     let path = directory.join("engine.toml");
-    let error = Config::load_all(Some(&path)).unwrap_err().to_string();
+    let error = Config::load(Some(&path)).unwrap_err().to_string();
     assert!(error.contains("engine.toml") && error.contains("cannot be opened"), "{error}");
     std::fs::write(&path, "[engine]\nintervall = 1").unwrap();
-    let error = Config::load_all(Some(&path)).unwrap_err().to_string();
+    let error = Config::load(Some(&path)).unwrap_err().to_string();
     assert!(error.contains("engine.toml, line 2, column 1: "), "{error}");
     // The file has 2 MiB, which is twice the limit.
     std::fs::write(&path, "# ".repeat(1 << 20)).unwrap();
-    let error = Config::load_all(Some(&path)).unwrap_err().to_string();
+    let error = Config::load(Some(&path)).unwrap_err().to_string();
     assert!(error.contains("longer than 1048576 bytes"), "{error}");
     std::fs::write(&path, "[engine]\ninterval = \"2s\"").unwrap();
-    assert_eq!(Config::load_all(Some(&path)).unwrap().0.engine.interval.0, Duration::from_secs(2));
+    assert_eq!(Config::load(Some(&path)).unwrap().engine.interval.0, Duration::from_secs(2));
     std::fs::remove_dir_all(&directory).unwrap();
 }
 
 #[test]
 fn settings_reach_the_engine() {
-    let (config, _) =
-        Config::parse_all("[engine]\ninterval = \"7s\"\nown_metrics = false").unwrap();
+    let config = Config::parse("[engine]\ninterval = \"7s\"\nown_metrics = false").unwrap();
     let registry = tachometer::Registry::new();
     registry.counter("count_total", "Counted.").unwrap().inc();
     let engine = config.engine.builder().registry(&registry).label("zone", "z").start().unwrap();
@@ -122,7 +121,7 @@ fn an_invalid_value_reports_its_line_and_key() {
 fn alert_thresholds_are_read_and_checked() {
     let text =
         "[alerts]\nconsensus = \"raft\"\nmax_block_time = \"250ms\"\nliveness_timeouts = 3\n";
-    let (config, _) = Config::parse_all(text).unwrap();
+    let config = Config::parse(text).unwrap();
     assert_eq!(config.alerts.max_block_time.unwrap().0, Duration::from_millis(250));
     assert_eq!(config.alerts.liveness_timeouts, Some(3));
     assert!(config.description().contains("alerts: 2 thresholds, for raft"));
@@ -200,7 +199,7 @@ fn history_keys_are_validated_and_applied() {
     assert!(history.persistence().is_some() && directory.is_dir());
     drop(history);
     std::fs::remove_dir_all(&directory).unwrap();
-    let (disabled, _) = Config::parse_all("[history]\nenabled = false").unwrap();
+    let disabled = Config::parse("[history]\nenabled = false").unwrap();
     assert!(disabled.history.start(&engine).unwrap().is_none());
     assert!(disabled.description().contains("history: none"));
 }
@@ -241,7 +240,7 @@ fn rules_notify_health_and_backend_keys_are_validated_and_described() {
     let text = "[notify.a]\ntype = \"webhook\"\nurls = [\"https://chat/hunter2?x=hunter2\"]\n\
                 [history]\nbackend = \"http://h:9090\"\nbackend_token = \"hunter2\"\n\
                 [rules]\nfiles = [\"a.yml\"]\nstate_file = \"s.json\"\n";
-    let (config, _) = Config::parse_all(text).unwrap();
+    let config = Config::parse(text).unwrap();
     let description = config.description();
     for expected in [
         "alerts are sent to a: webhook at https://chat",

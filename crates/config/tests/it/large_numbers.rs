@@ -11,6 +11,6 @@ fn every_loader_accepts_the_largest_u64() {
 
     let path = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("large_numbers.toml");
     std::fs::write(&path, text).unwrap();
-    let (_, shared) = Config::load_all(Some(&path)).unwrap();
-    assert_eq!(shared.queries.max_samples, u64::MAX);
+    let config = Config::load(Some(&path)).unwrap();
+    assert_eq!(config.queries.max_samples, u64::MAX);
 }

@@ -22,8 +22,7 @@ fn engine() -> Engine {
 /// Starts a listener on a free port. `settings` are further lines of the `[listener]` section.
 fn listen(engine: &Engine, settings: &str) -> (Listener, SocketAddr) {
     let text = format!("[listener]\naddress = \"127.0.0.1:0\"\n{settings}");
-    let listener =
-        Config::parse_all(&text).unwrap().0.listener.bind(engine).unwrap().expect("enabled");
+    let listener = Config::parse(&text).unwrap().listener.bind(engine).unwrap().expect("enabled");
     let address = listener.local_addr();
     (listener, address)
 }
@@ -86,11 +85,11 @@ fn scrape_text(engine: &Engine) -> String {
 #[test]
 fn the_listener_can_be_disabled_or_use_a_unix_socket() {
     let engine = engine();
-    let (disabled, _) = Config::parse_all("[listener]\nenabled = false").unwrap();
+    let disabled = Config::parse("[listener]\nenabled = false").unwrap();
     assert!(disabled.listener.bind(&engine).unwrap().is_none());
     let path = tools::folder("config-socket").join("metrics.sock");
     let text = format!("[listener]\naddress = \"unix:{}\"\nsocket_mode = 0o640", path.display());
-    let listener = Config::parse_all(&text).unwrap().0.listener.bind(&engine).unwrap();
+    let listener = Config::parse(&text).unwrap().listener.bind(&engine).unwrap();
     assert_eq!(std::fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o640);
     let mut stream = std::os::unix::net::UnixStream::connect(&path).unwrap();
     stream.write_all(b"GET /metrics HTTP/1.0\r\n\r\n").unwrap();
@@ -102,7 +101,7 @@ fn the_listener_can_be_disabled_or_use_a_unix_socket() {
 #[test]
 #[ignore = "needs IPv6 on the loopback interface"]
 fn the_listener_binds_an_ipv6_address() {
-    let (config, _) = Config::parse_all("[listener]\naddress = \"[::1]:0\"").unwrap();
+    let config = Config::parse("[listener]\naddress = \"[::1]:0\"").unwrap();
     let address = config.listener.bind(&engine()).unwrap().expect("enabled").local_addr();
     assert!(address.is_ipv6() && address.port() != 0, "{address}");
 }
@@ -137,15 +136,15 @@ fn an_invalid_setting_reports_its_line_and_the_expected_value() {
         ),
     ];
     for (line, key, expected) in invalid {
-        let error = Config::parse_all(&format!("[listener]\n\n{line}\n")).unwrap_err();
+        let error = Config::parse(&format!("[listener]\n\n{line}\n")).unwrap_err();
         assert_eq!(error.place.map(|place| place.0), Some(3), "{line}: {error}");
         assert!(error.reason.contains(key) && error.reason.contains(expected), "{line}: {error}");
     }
     // These errors only appear when secrets are resolved.
     let engine = engine();
     let bind = |line: &str| {
-        let (config, _) =
-            Config::parse_all(&format!("[listener]\naddress = \"127.0.0.1:0\"\n{line}")).unwrap();
+        let config =
+            Config::parse(&format!("[listener]\naddress = \"127.0.0.1:0\"\n{line}")).unwrap();
         config.listener.bind(&engine).unwrap_err().to_string()
     };
     let error = bind("users = { ann = { env = \"TACHOMETER_NO_SUCH_VARIABLE\" } }");
@@ -162,8 +161,8 @@ fn an_invalid_setting_reports_its_line_and_the_expected_value() {
     let expected =
         "`listener.bearer_tokens`: a token must consist of one or more visible ASCII characters";
     assert_eq!(error, format!("setting listener: {expected}"));
-    let (config, _) = Config::parse_all("listener.bearer_tokens = ['hunter\u{e9}2']").unwrap();
-    assert_eq!(config.check_for_startup(&Default::default()).unwrap_err().reason, expected);
+    let config = Config::parse("listener.bearer_tokens = ['hunter\u{e9}2']").unwrap();
+    assert_eq!(config.check_for_startup().unwrap_err().reason, expected);
 }
 
 /// A real Prometheus can scrape with the right password, and cannot with a wrong one.

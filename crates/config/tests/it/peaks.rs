@@ -11,7 +11,7 @@ fn the_section_applies_to_engines_that_start_later() {
     run_isolated(|| {
         let path = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("peaks.toml");
         std::fs::write(&path, "[peaks]\nwindow = '10m'\nhistograms = ['batch*']\n").unwrap();
-        Config::load_all(Some(&path)).unwrap().1.apply_changes().unwrap();
+        Config::load(Some(&path)).unwrap().apply_process_wide().unwrap();
         let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
         let engine = Engine::builder().registry(&registry).manual(&clock);
         let engine = engine.peaks(Peaks::new().histograms(["size"])).start().unwrap();
@@ -36,7 +36,7 @@ fn the_section_applies_to_engines_that_start_later() {
 fn a_configured_window_replaces_the_one_in_code_even_if_it_is_the_default() {
     run_isolated(|| {
         for (text, expected) in [("", 7.0), ("peaks.window = '1m'", 0.0)] {
-            Config::parse_all(text).unwrap().1.apply_changes().unwrap();
+            Config::parse(text).unwrap().apply_process_wide().unwrap();
             let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
             let peaks = Peaks::new().window(Duration::from_secs(600)).histograms(["size"]);
             let engine = Engine::builder().registry(&registry).manual(&clock).peaks(peaks);

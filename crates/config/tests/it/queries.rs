@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
-use tachometer::config::{Config, QueriesConfig};
+use tachometer::config::Config;
 use tachometer::query::Settings;
 use tachometer::rules::{RuleFile, RuleSettings, Rules};
 use tachometer::{Engine, Listener, Registry};
@@ -16,10 +16,10 @@ fn rules_and_listeners_use_the_configured_limits() {
         let path = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("queries.toml");
         let text = "[queries]\nmax_bytes = 1_000_000\nmax_samples = 10_000\ntime_limit = \"7s\"\n";
         std::fs::write(&path, text).unwrap();
-        QueriesConfig::load(Some(&path)).unwrap().apply();
+        Config::load(Some(&path)).unwrap().queries.apply();
         let settings = Settings::default();
         assert_eq!((settings.max_samples, settings.time_limit), (10_000, Duration::from_secs(7)));
-        let error = Config::parse_all("[queries]\nmax_bites = 1").unwrap_err().to_string();
+        let error = Config::parse("[queries]\nmax_bites = 1").unwrap_err().to_string();
         assert!(error.contains("line 2") && error.contains("`max_bytes`"), "{error}");
 
         // Each series needs a few hundred bytes, so reading all 5,000 exceeds `max_bytes`. The rule
@@ -52,7 +52,7 @@ fn rules_and_listeners_use_the_configured_limits() {
 }
 
 #[test]
-fn parse_all_accepts_the_largest_sample_limit() {
+fn parse_accepts_the_largest_sample_limit() {
     let text = format!("[queries]\nmax_samples = {}\n", u64::MAX);
-    assert_eq!(Config::parse_all(&text).unwrap().1.queries.max_samples, u64::MAX);
+    assert_eq!(Config::parse(&text).unwrap().queries.max_samples, u64::MAX);
 }

@@ -11,7 +11,7 @@ fn configured_sums_apply_to_later_listeners() {
     run_isolated(|| {
         let path = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("scrape.toml");
         std::fs::write(&path, "[scrape.sum_over]\ngroup = [\"raft_*\"]\n").unwrap();
-        Config::load_all(Some(&path)).unwrap().1.apply_changes().unwrap();
+        Config::load(Some(&path)).unwrap().apply_process_wide().unwrap();
         let registry = Registry::new();
         for group in ["a", "b"] {
             let scope = registry.scope([("group", group)]).unwrap();

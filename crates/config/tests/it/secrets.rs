@@ -71,7 +71,7 @@ fn no_representation_of_a_configuration_contains_a_secret() {
         password = "hunter2"
         headers = { Cookie = "hunter2" }
     "#;
-    let (config, _) = Config::parse_all(text).unwrap();
+    let config = Config::parse(text).unwrap();
     let serialized = toml::to_string(&config).unwrap();
     for output in
         [format!("{config:?}"), format!("{config:#?}"), config.description(), serialized.clone()]
@@ -83,7 +83,7 @@ fn no_representation_of_a_configuration_contains_a_secret() {
         );
     }
     // The serialized form is a valid configuration with placeholders for its secrets.
-    let (reparsed, _) = Config::parse_all(&serialized).unwrap();
+    let reparsed = Config::parse(&serialized).unwrap();
     assert_eq!(toml::to_string(&reparsed).unwrap(), serialized);
 }
 
@@ -98,7 +98,7 @@ fn a_secret_under_the_wrong_table_is_not_shown() {
         ("[engine]\npassword = \"hunter2\"", "`password`"),
         ("password = \"hunter2\"", "`password`"),
     ] {
-        let error = Config::parse_all(text).unwrap_err();
+        let error = Config::parse(text).unwrap_err();
         assert!(error.to_string().contains(key), "{error}");
         assert!(!format!("{error} {error:?}").contains("hunter2"), "{error}");
         assert!(!error.reason.contains("1234567"), "{error}");

@@ -22,7 +22,7 @@ fn start_pusher(config: &Config, engine: &Engine) -> Pusher {
 
 #[test]
 fn without_targets_there_is_no_pusher() {
-    let (config, _) = Config::parse_all("").unwrap();
+    let config = Config::parse("").unwrap();
     assert!(config.pusher(&engine(&config)).unwrap().is_none());
 }
 
@@ -40,7 +40,7 @@ fn every_request_setting_takes_effect() {
          [targets.store]\ntype = \"victoria-metrics\"\nurl = \"{url}\"\ninterval = \"20ms\"\n\
          grouping = {{ instance = \"\" }}\nuser = \"ann\"\npassword = \"hunter2-ann\"\n"
     );
-    let (config, _) = Config::parse_all(&text).unwrap();
+    let config = Config::parse(&text).unwrap();
     let engine = engine(&config);
     let pusher = start_pusher(&config, &engine);
     wait_until("a push to each target", || pusher.status().iter().all(|status| status.sent > 0));
@@ -209,12 +209,12 @@ fn an_invalid_setting_reports_its_line_and_the_expected_value() {
         cases.into_iter().chain(type_specific_cases).chain(remote_write_cases)
     {
         let text = format!("[targets.t]\n{first_lines}\n{line}\n");
-        let error = Config::parse_all(&text).unwrap_err();
+        let error = Config::parse(&text).unwrap_err();
         assert!(error.reason.contains(expected), "{line}: {error}");
         assert_eq!(error.place.map(|place| place.0), Some(line_number), "{line}: {error}");
     }
     let many: String = (0..33).map(|n| format!("[targets.t{n}]\n{gateway}\n")).collect();
-    let error = Config::parse_all(&many).unwrap_err().to_string();
+    let error = Config::parse(&many).unwrap_err().to_string();
     assert!(
         error.contains("`targets`: there are 33 of these sections, but the limit is 32"),
         "{error}"
@@ -223,7 +223,7 @@ fn an_invalid_setting_reports_its_line_and_the_expected_value() {
     let text = format!(
         "[targets.t]\n{gateway}\nbearer_token = {{ env = \"TACHOMETER_NO_SUCH_VARIABLE\" }}"
     );
-    let (config, _) = Config::parse_all(&text).unwrap();
+    let config = Config::parse(&text).unwrap();
     let error = config.pusher(&engine(&config)).unwrap_err().to_string();
     assert!(
         error.contains("`targets.t.bearer_token`") && error.contains("TACHOMETER_NO_SUCH_VARIABLE"),
@@ -269,7 +269,7 @@ fn every_http_target_uses_its_path_and_content_type() {
         let text = format!(
             "[engine]\ninterval = \"20ms\"\n[targets.t]\ntype = \"{kind}\"\nurl = \"{url}\"\ninterval = \"20ms\"\n{extra_keys}"
         );
-        let (config, _) = Config::parse_all(&text).unwrap();
+        let config = Config::parse(&text).unwrap();
         let engine = engine(&config);
         let earlier_requests = server.requests().len();
         let pusher = start_pusher(&config, &engine);
@@ -306,7 +306,7 @@ fn statsd_and_graphite_get_their_lines() {
         statsd.local_addr().unwrap(),
         carbon.local_addr().unwrap()
     );
-    let (config, _) = Config::parse_all(&text).unwrap();
+    let config = Config::parse(&text).unwrap();
     let engine = engine(&config);
     let _pusher = start_pusher(&config, &engine);
     let mut datagram = [0; 2048];
@@ -326,8 +326,7 @@ fn certificate_files_are_read_at_startup_and_errors_name_the_key() {
     let file = folder.join("tachometer.toml");
     std::fs::write(&file, text).unwrap();
     if cfg!(feature = "tls") {
-        let (config, _) =
-            Config::load_all(Some(&file)).expect("loading does not read the certificate");
+        let config = Config::load(Some(&file)).expect("loading does not read the certificate");
         let error = Config::check_file(&file).unwrap_err().to_string();
         assert!(
             error.contains("tachometer.toml, line 4, column 1: `targets.t.ca_file`"),
@@ -337,7 +336,7 @@ fn certificate_files_are_read_at_startup_and_errors_name_the_key() {
         let pusher = config.pusher(&engine(&config)).unwrap().expect("a target");
         assert!(pusher.start().unwrap_err().to_string().contains("/no/such/ca.pem"));
     } else {
-        let error = Config::load_all(Some(&file)).unwrap_err().to_string();
+        let error = Config::load(Some(&file)).unwrap_err().to_string();
         assert!(error.contains("line 3") && error.contains("feature `tls`"), "{error}");
     }
 }
@@ -360,7 +359,7 @@ fn a_configured_target_pushes_to_a_real_pushgateway() {
         folder.join("spool")
     );
     std::fs::write(&file, text).unwrap();
-    let (config, _) = Config::load_all(Some(&file)).unwrap();
+    let config = Config::load(Some(&file)).unwrap();
     let engine = engine(&config);
     let pusher = start_pusher(&config, &engine);
     wait_until("a push", || pusher.status()[0].sent > 0);

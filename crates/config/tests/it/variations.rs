@@ -9,7 +9,7 @@ use tachometer::config::{Config, Secret, parse_size};
 fn sizes_and_durations_accept_units_unless_they_are_ambiguous() {
     let text = "[history]\nmax_bytes = \"256MiB\"\ndisk_bytes = \"1.5 GB\"\n[engine]\ninterval = \"1m30s\"\n\
                 [sources.a]\ntype = \"page\"\nurl = \"http://127.0.0.1:1/\"\nmax_bytes = \"64 kb\"\n";
-    let (config, _) = Config::parse_all(text).unwrap();
+    let config = Config::parse(text).unwrap();
     assert_eq!((config.history.max_bytes, config.history.disk_bytes), (256 << 20, 1_500_000_000));
     assert_eq!(config.engine.interval.0, Duration::from_secs(90));
     assert_eq!(config.sources["a"].max_bytes, Some(64_000));
@@ -23,7 +23,7 @@ fn sizes_and_durations_accept_units_unless_they_are_ambiguous() {
         let error = parse_size(text).unwrap_err();
         assert!(error.contains(expected), "{text}: {error}");
     }
-    let error = Config::parse_all("[engine]\ninterval = \"5M\"\n").unwrap_err().to_string();
+    let error = Config::parse("[engine]\ninterval = \"5M\"\n").unwrap_err().to_string();
     assert!(error.contains("line 2") && error.contains("minutes or months"), "{error}");
 }
 
@@ -81,11 +81,10 @@ fn files_are_read_in_any_supported_encoding() {
     }
     // The file is in Latin-1, which is not supported.
     fs::write(&file, b"[engine]\nlabels = { city = \"Z\xfcrich\" }\n").unwrap();
-    let error = Config::load_all(Some(&file)).unwrap_err().to_string();
+    let error = Config::load(Some(&file)).unwrap_err().to_string();
     assert!(error.contains("line 2") && error.contains("save the file as UTF-8"), "{error}");
     // Word processors substitute typographic quotes and spaces.
-    let error =
-        Config::parse_all("[engine]\ninterval = \u{201c}1s\u{201d}\n").unwrap_err().to_string();
+    let error = Config::parse("[engine]\ninterval = \u{201c}1s\u{201d}\n").unwrap_err().to_string();
     assert!(error.contains("line 2") && error.contains("replace it with ASCII"), "{error}");
     fs::write(directory.join("rules/1.yml"), "groups:\n- name:\u{a0}g\n  rules: []\n").unwrap();
     fs::write(&file, text).unwrap();
@@ -111,7 +110,7 @@ fn relative_paths_resolve_against_the_configuration_directory_first() {
     let groups = |files: &str| {
         let file = directory.join("conf/settings.toml");
         fs::write(&file, format!("[rules]\nfiles = [{files}]\n")).unwrap();
-        let files = Config::load_all(Some(&file)).unwrap().0.rules.load();
+        let files = Config::load(Some(&file)).unwrap().rules.load();
         files.map(|all| all.iter().map(|one| one.groups()[0].name().to_owned()).collect::<Vec<_>>())
     };
     assert_eq!(groups("\"one.yml\"").unwrap(), ["one"]);
@@ -134,7 +133,7 @@ fn names_that_the_operator_chooses_do_not_affect_path_resolution() {
     let text = "[listener.users]\nkey = 'token'\nlabels = { file = 'token' }\n";
     let file = directory.join("settings.toml");
     fs::write(&file, text).unwrap();
-    let users = Config::load_all(Some(&file)).unwrap().0.listener.users;
+    let users = Config::load(Some(&file)).unwrap().listener.users;
     assert_eq!(users["key"].reveal().as_deref(), Ok("token"));
     assert_eq!(users["labels"].reveal().as_deref(), Ok("from the file"));
 }
@@ -147,7 +146,7 @@ fn trailing_newlines_are_trimmed_from_secrets() {
 
 #[test]
 fn a_prefix_may_end_in_a_slash() {
-    let (config, _) = Config::parse_all("[listener]\nprefix = \"/internal/\"\n").unwrap();
+    let config = Config::parse("[listener]\nprefix = \"/internal/\"\n").unwrap();
     assert!(config.description().contains("127.0.0.1:9464/internal/metrics;"));
 }
 
@@ -155,7 +154,7 @@ fn a_prefix_may_end_in_a_slash() {
 fn more_labels_than_an_engine_accepts_are_refused() {
     for count in [32, 33] {
         let labels = String::from_iter((0..count).map(|number| format!("l{number} = 'x'\n")));
-        let result = tachometer::config::Config::parse_all(&format!("[engine.labels]\n{labels}"));
+        let result = tachometer::config::Config::parse(&format!("[engine.labels]\n{labels}"));
         let names_the_key = result.err().map(|error| error.reason.contains("`engine.labels`"));
         assert_eq!(names_the_key, (count > 32).then_some(true));
     }
@@ -170,7 +169,7 @@ fn a_yaml_file_is_recognized() {
         ("[engine]\ninterval 1s\n", false),
         ("a='b: \n", false),
     ] {
-        let error = tachometer::config::Config::parse_all(text).unwrap_err();
+        let error = tachometer::config::Config::parse(text).unwrap_err();
         assert_eq!(error.reason.contains("looks like YAML"), is_yaml, "{error}");
     }
 }

@@ -17,7 +17,7 @@ fn the_section_replaces_the_setting_of_later_engines() {
     run_isolated(|| {
         let text = "[worst]\nlabel = 'queue'\ncount = 1\nby = 'free'\nlowest = true\ncombine.free = 'sum'\n";
         let path = write_file("worst.toml", text);
-        Config::load_all(Some(&path)).unwrap().1.apply_changes().unwrap();
+        Config::load(Some(&path)).unwrap().apply_process_wide().unwrap();
         let registry = Registry::new();
         for (queue, free) in [("a", 5.0), ("b", 1.0), ("c", 7.0)] {
             registry.metric("free", "Free.").label("queue", queue).gauge().unwrap().set(free);

@@ -6,7 +6,7 @@ use std::fs;
 use tachometer::catalogue::hotstuff2::{HotStuffMetrics, ParticipationMetrics, SafetyViolation};
 use tachometer::catalogue::node::NodeMetrics;
 use tachometer::catalogue::raft::{RaftConditionMetrics, RaftMetrics};
-use tachometer::config::{Config, SharedConfig, Span};
+use tachometer::config::{Config, Span};
 use tachometer::rules::{AlertState, RuleFile};
 use tachometer::{Monitor, Registry};
 
@@ -80,7 +80,7 @@ fn kept_alerts_survive_reloads_and_give_way_to_a_rule_of_the_same_name() {
 
 #[test]
 fn only_rule_files_replace_the_default_rules_and_only_on_request() {
-    assert!(SharedConfig::default().keep_built_in);
+    assert!(Config::default().rules.keep_built_in);
     for (text, is_kept) in [
         ("", true),
         ("rules.keep_built_in = false", true),
@@ -133,13 +133,13 @@ fn alerts_and_panels_follow_the_expected_latency_under_any_prefix() {
 #[test]
 fn an_absurd_expected_latency_is_refused() {
     for value in ["'0s'", "'-1s'", "'5ns'", "'2h'", "0.25", "'fast'"] {
-        let error = Config::parse_all(&format!("\nrules.expected_latency = {value}")).unwrap_err();
+        let error = Config::parse(&format!("\nrules.expected_latency = {value}")).unwrap_err();
         let error = error.to_string();
         assert!(error.contains("expected_latency") && error.contains("line 2"), "{error}");
     }
-    let mut shared = SharedConfig::default();
-    shared.expected_latency = Some(Span::from_secs(0));
-    let error = Config::default().check_for_startup(&shared).unwrap_err().to_string();
+    let mut config = Config::default();
+    config.rules.expected_latency = Some(Span::from_secs(0));
+    let error = config.check_for_startup().unwrap_err().to_string();
     assert!(error.contains("between 1us and 1m"), "{error}");
 }
 

@@ -20,9 +20,9 @@ struct Watched {
 impl Watched {
     fn new(text: &str) -> Watched {
         let registry = Registry::new();
-        let (config, shared) = Config::parse_all(text).unwrap();
+        let config = Config::parse(text).unwrap();
         let (builder, clock) = manual_builder(&registry);
-        let monitor = builder.config(config, shared).start_without_listener().unwrap();
+        let monitor = builder.config(config).start_without_listener().unwrap();
         Watched { registry, clock, monitor }
     }
 
@@ -217,8 +217,8 @@ fn commands_end_with_their_monitor() {
             let file = crate::config_file("commands", "");
             let script = format!("echo $$ >{file:?}; exec sleep 600");
             let text = format!("{section} = '1h'\ncommand = ['/bin/sh', '-c', '{script}']");
-            let (config, shared) = Config::parse_all(&text).unwrap();
-            let builder = Monitor::builder().registry(&Registry::new()).config(config, shared);
+            let config = Config::parse(&text).unwrap();
+            let builder = Monitor::builder().registry(&Registry::new()).config(config);
             let monitor = builder.process_metrics(false).start_without_listener().unwrap();
             let read = || std::fs::read_to_string(&file).unwrap();
             wait_until("the command to start", || read().ends_with('\n'));

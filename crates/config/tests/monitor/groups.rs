@@ -54,7 +54,7 @@ fn only_a_pinned_group_has_its_own_series() {
     assert_eq!(terms, [r#"raft_current_term{group="orders/7"} 4"#]);
     assert_eq!(names(&find(&monitor, "condition=promoted")), ["orders/7"]);
 
-    let error = Config::parse_all("\ngroups.pinned = ['']").unwrap_err().to_string();
+    let error = Config::parse("\ngroups.pinned = ['']").unwrap_err().to_string();
     assert!(error.contains("groups.pinned") && error.contains("line 2"), "{error}");
 }
 

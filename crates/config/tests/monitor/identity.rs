@@ -38,9 +38,9 @@ fn new_clock() -> ManualClock {
 /// Returns the builder for one run of a program. Like a process ID, `instance` differs in each run.
 fn builder(config: &Path, clock: &ManualClock, run: u32) -> MonitorBuilder {
     let builder = Monitor::builder().registry(&Registry::new()).process_metrics(false);
-    let (config, mut shared) = Config::load_all(Some(config)).unwrap();
-    shared.external_labels.insert("instance".to_owned(), format!("run-{run}"));
-    builder.manual(clock).config(config, shared)
+    let mut config = Config::load(Some(config)).unwrap();
+    config.rules.external_labels.insert("instance".to_owned(), format!("run-{run}"));
+    builder.manual(clock).config(config)
 }
 
 /// Replays the webhook's messages. Returns the statuses that each alert went through, by its name,

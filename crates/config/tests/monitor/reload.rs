@@ -116,7 +116,7 @@ fn the_configuration_check_warns_of_a_rule_that_reads_beyond_the_retention() {
 fn a_file_that_several_entries_match_is_loaded_once() {
     let (config, _) = write_config_and_rules("listed-twice", &["Once"]);
     fs::write(&config, "rules.files = ['a.yml', '*.yml', './a.yml']").unwrap();
-    assert_eq!(Config::load_all(Some(&config)).unwrap().0.rules.load().unwrap().len(), 1);
+    assert_eq!(Config::load(Some(&config)).unwrap().rules.load().unwrap().len(), 1);
 }
 
 #[test]

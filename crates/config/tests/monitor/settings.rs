@@ -1,11 +1,11 @@
 //! Every setting is either applied or rejected.
 
 use super::{advance, body, config_file, manual_builder};
-use tachometer::config::Config;
+use tachometer::config::{Config, Span, TargetUrl};
 use tachometer::query::Settings;
 use tachometer::rules::RuleFile;
 use tachometer::{Counter, History, Monitor, Registry, RegistrySettings, StartError};
-use test_support::process::{current_test_command, isolated_stderr, run_isolated_with};
+use test_support::process::{current_test_command, run_isolated_with};
 use test_support::push::fake::FakeServer;
 use test_support::run_isolated;
 
@@ -147,19 +147,35 @@ fn config_check_describes_the_process_wide_sections() {
 }
 
 #[test]
-#[allow(deprecated, reason = "tests the deprecated functions")]
-fn loading_only_a_config_reports_the_sections_that_it_discards() {
-    // `isolated_stderr` runs the closure in a child process, and returns `None` in that child.
-    let Some(log) = isolated_stderr(|| {
-        let file = config_file("discarded", "formats.created = false");
-        Config::parse(tachometer::config::EXAMPLE).unwrap();
-        Config::load_all(Some(&file)).unwrap();
-        Config::parse("queries.max_samples = 1234").unwrap();
-        Config::parse_with("", [("TACHOMETER_BUDGET_MEMORY", "64MiB")]).unwrap();
-        Config::load(file).unwrap();
-    }) else {
-        return;
-    };
-    let keys: Vec<_> = log.lines().filter_map(|line| line.split('`').nth(1)).collect();
-    assert_eq!(keys, ["queries.max_samples", "budget.memory", "formats.created"], "{log}");
+fn every_loader_returns_every_section() {
+    let text = "enabled = false\nbudget.memory = '64MiB'\nrules.expected_latency = '20ms'\n\
+                groups.pinned = ['a']\ncanary.c.urls = ['http://127.0.0.1:1/']";
+    let config = Config::parse(text).unwrap();
+    assert!(!config.enabled);
+    assert_eq!(config.budget.memory, Some(64 << 20));
+    assert_eq!(config.rules.expected_latency, Some(Span::from_millis(20)));
+    assert_eq!(config.groups.pinned, ["a"]);
+    assert_eq!(config.canary["c"].urls, [TargetUrl::new("http://127.0.0.1:1/")]);
+
+    let file = config_file("whole", text);
+    assert_eq!(Config::load(Some(&file)).unwrap(), config);
+    assert_eq!(Config::check_file(&file).unwrap().0, config);
+    assert_eq!(Config::parse_with(text, [("PATH", "/bin")]).unwrap().0, config);
+    assert_eq!(toml::from_str::<Config>(&toml::to_string(&config).unwrap()).unwrap(), config);
+}
+
+#[test]
+fn keys_that_describe_the_cluster_need_no_history() {
+    let text = "history.enabled = false\n[rules]\nexpected_latency = '20ms'\n\
+                label_roles.zone = 'node'\nexternal_labels.site = 'a'";
+    Config::parse(text).unwrap().check_for_startup().unwrap();
+}
+
+#[test]
+fn the_process_wide_sections_include_the_process_section() {
+    run_isolated(|| {
+        let config = Config::parse("process.max_shards = 0").unwrap();
+        config.apply_process_wide().unwrap();
+        assert!(tachometer::prepare_thread().is_err(), "no thread may have a shard");
+    });
 }

@@ -106,7 +106,7 @@ fn errors_and_warnings_name_the_variable() {
             assert!(error.contains(&format!("the variable {name}: ")), "{error}");
         }
         let text = "[targets.t]\ntype = 'otlp'";
-        let parse = || tachometer::config::Config::parse_all(text).unwrap_err().to_string();
+        let parse = || tachometer::config::Config::parse(text).unwrap_err().to_string();
         let error = with_variables(&[(ENDPOINT, &address)], parse);
         assert!(
             error.contains(&format!("`targets.t`: the variable {ENDPOINT}: bad URL")),

@@ -6,7 +6,7 @@ use test_support::loopback::wait_until;
 use test_support::push::fake::{FakeServer, send_text};
 
 fn parse_error(text: &str) -> String {
-    Config::parse_all(text).expect_err(text).to_string()
+    Config::parse(text).expect_err(text).to_string()
 }
 
 #[test]
@@ -49,7 +49,7 @@ fn configured_sources_are_polled() {
          [sources.printed]\ntype = \"command\"\ncommand = [\"/bin/echo\", \"printed 3\"]\nsource_label = false\n",
         fake.address
     );
-    let (config, _) = Config::parse_all(&text).unwrap();
+    let config = Config::parse(&text).unwrap();
     let description = format!("{} {config:?}", config.description());
     // The two secrets, `hunter2` and `hunter3`, must not appear.
     assert!(!description.contains("hunter"), "{description}");
@@ -67,5 +67,5 @@ fn configured_sources_are_polled() {
             && now.gauge_with("node_memory_usage", &[("node_id", "n1")]).is_ok()
             && now.gauge("printed") == Ok(3.0)
     });
-    assert!(Config::parse_all("").unwrap().0.sources().unwrap().is_none());
+    assert!(Config::parse("").unwrap().sources().unwrap().is_none());
 }

@@ -73,9 +73,9 @@ impl Watched {
         if history.enabled || history.backend.is_none() {
             return Ok(None);
         }
-        let backend_time_limit = history.backend_time_limit.or(Some(Span(DEFAULT_TIME_LIMIT)));
-        let client =
-            crate::access::client(&HistoryConfig { backend_time_limit, ..history.clone() })?;
+        let mut history = history.clone();
+        history.backend_time_limit.get_or_insert(Span(DEFAULT_TIME_LIMIT));
+        let client = crate::access::client(&history)?;
         let guarded = Arc::new(GuardedSource::new(Mirror::new(client.clone())));
         let source: Arc<dyn Source> = Arc::new(Mapped::new(guarded.clone()));
         Ok(Some(Arc::new(Watched {

@@ -70,8 +70,8 @@ fn a_panic_is_shown_although_the_process_was_healthy() {
     run_isolated(|| {
         let folder = tempfile::tempdir().expect("a folder");
         let text = format!("engine.interval = '1h'\nhistory.directory = {:?}", folder.path());
-        let (config, shared) = Config::parse_all(&text).expect("settings");
-        let builder = Monitor::builder().config(config, shared).process_metrics(false);
+        let config = Config::parse(&text).expect("settings");
+        let builder = Monitor::builder().config(config).process_metrics(false);
         let builder = builder.registry(&Registry::new());
         let run = move || {
             let _monitor = builder.start_without_listener().expect("the monitor starts");

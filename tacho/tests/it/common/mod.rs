@@ -57,9 +57,8 @@ pub fn start_served_monitor(rules: RuleLoader) -> (Monitor, SocketAddr) {
     // On a busy machine, a thread may be preempted within an update for longer than the default.
     config.engine.cut_timeout = Span(TIMEOUT);
     let listen = Listen::At("127.0.0.1:0".to_owned());
-    let monitor =
-        Monitor::start_configured(&config, &Default::default(), Some(listen), None, rules)
-            .expect("the listener is running");
+    let monitor = Monitor::start_configured(&config, Some(listen), None, rules)
+        .expect("the listener is running");
     let address = monitor.address().expect("there is a listener");
     (monitor, address)
 }

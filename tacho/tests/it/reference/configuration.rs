@@ -52,14 +52,11 @@ fn parse_member(declaration: &str, description: &str, source: &str) -> Option<Me
 /// Adds the structs and enums that `source` declares. A struct's private fields are left out.
 fn read_types(source: &str, types: &mut Types) {
     let mut lines = source.lines().map(str::trim);
-    let mut previous = "";
     while let Some(line) = lines.next() {
         let header = line.split_once("struct ").or(line.split_once("enum "));
         let Some((_, rest)) = header.filter(|_| line.ends_with('{')) else { continue };
         let name = rest.split(' ').next().unwrap();
-        // `struct Schema adds { … }` has further keys of the struct before it.
-        let adds_keys = rest.contains(" adds ");
-        let mut members = if adds_keys { types[previous].clone() } else { Vec::new() };
+        let mut members = Vec::new();
         let (mut description, mut declaration) = (String::new(), String::new());
         for line in lines.by_ref().take_while(|line| *line != "}") {
             if let Some(text) = line.strip_prefix("///") {
@@ -68,20 +65,16 @@ fn read_types(source: &str, types: &mut Types) {
                 write!(declaration, " {line}").unwrap();
             }
             if declaration.ends_with(',') {
-                if adds_keys || declaration.starts_with(" pub ") || !declaration.contains(": ") {
+                if declaration.starts_with(" pub ") || !declaration.contains(": ") {
                     members.extend(parse_member(&declaration, &description, source));
                 }
                 description.clear();
                 declaration.clear();
             }
         }
-        if adds_keys {
-            types.insert(previous.to_owned(), members.clone());
-        }
         if !members.is_empty() {
             types.insert(name.to_owned(), members);
         }
-        previous = name;
     }
 }
 
@@ -193,7 +186,7 @@ pub(super) fn sections() -> String {
     for file in files.chain([crates.join("alerting/src/thresholds.rs")]) {
         read_types(&fs::read_to_string(file).unwrap(), &mut types);
     }
-    let members = types["Schema"].clone();
+    let members = types["Config"].clone();
     let mut reference = Reference { types, values: example_values(), markdown: String::new() };
     let (tables, keys): (Vec<_>, Vec<_>) =
         members.into_iter().partition(|key| reference.is_table(key));

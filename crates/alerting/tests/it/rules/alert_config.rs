@@ -18,12 +18,16 @@ fn document() -> String {
 
 /// A HotStuff-2 configuration in which all 13 thresholds are set.
 fn hotstuff2() -> AlertConfig {
-    AlertConfig { min_throughput: Some(100.0), ..AlertConfig::hotstuff2() }
+    let mut config = AlertConfig::hotstuff2();
+    config.min_throughput = Some(100.0);
+    config
 }
 
 /// A Raft configuration in which all 11 thresholds that apply to Raft are set.
 fn raft() -> AlertConfig {
-    AlertConfig { min_throughput: Some(100.0), ..AlertConfig::raft() }
+    let mut config = AlertConfig::raft();
+    config.min_throughput = Some(100.0);
+    config
 }
 
 #[test]
@@ -64,7 +68,11 @@ fn the_documentation_has_the_thresholds() {
 
 #[test]
 fn a_custom_prefix_is_used_and_an_invalid_one_is_rejected() {
-    let prefixed = |prefix: &str| AlertConfig { prefix: Some(prefix.to_owned()), ..hotstuff2() };
+    let prefixed = |prefix: &str| {
+        let mut config = hotstuff2();
+        config.prefix = Some(prefix.to_owned());
+        config
+    };
     let yaml = prefixed("chain_").rules().unwrap().to_yaml();
     assert!(yaml.contains("rate(chain_blocks_committed_total[1m])") && !yaml.contains("hotstuff_"));
     let error = prefixed("my chain").rules().unwrap_err();
@@ -75,8 +83,8 @@ fn a_custom_prefix_is_used_and_an_invalid_one_is_rejected() {
 
 #[test]
 fn a_longer_block_time_gets_a_longer_window() {
-    let max_block_time = Some(Span::from_secs(60));
-    let config = AlertConfig { max_block_time, ..AlertConfig::default() };
+    let mut config = AlertConfig::default();
+    config.max_block_time = Some(Span::from_secs(60));
     let rules = config.rules().unwrap();
     let text = rules.groups()[0].rules()[0].query().text();
     assert_eq!(
@@ -281,7 +289,8 @@ fn stale_data_without_consensus_pages_a_raft_node_only_once_its_samples_stop() {
     let registry = Registry::new();
     let raft = RaftMetrics::register(&registry).unwrap();
     raft.commit_index.set(1.0);
-    let config = AlertConfig { stale_data: Some(Span::from_secs(10)), ..AlertConfig::default() };
+    let mut config = AlertConfig::default();
+    config.stale_data = Some(Span::from_secs(10));
     let mut lab = Lab::new(&registry, config.rules().unwrap());
     for _ in 0..60 {
         lab.step();

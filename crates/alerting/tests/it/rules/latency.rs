@@ -147,15 +147,18 @@ fn thresholds_and_the_limits_that_they_move_are_rounded_likewise() {
     let raft = raft_rules("raft_", 20_000);
     for case @ (form, limit_ms, seconds, is_late) in CASES {
         let limit = Some(Span::from_millis(limit_ms));
+        let (mut block_time, mut network) = (AlertConfig::raft(), AlertConfig::default());
+        block_time.max_block_time = limit;
+        network.network_latency = limit;
         for (config, mut files, name, expected) in [
             (
-                AlertConfig { max_block_time: limit, ..AlertConfig::raft() },
+                block_time,
                 raft.clone(),
                 "raft_commit_latency_seconds",
                 ["ConsensusBlockTimeHigh", "RaftCommitLatencyHigh"],
             ),
             (
-                AlertConfig { network_latency: limit, ..AlertConfig::default() },
+                network,
                 hotstuff.clone(),
                 "hotstuff_peer_latency_seconds",
                 ["NetworkLatencyHigh", "HotStuffPeerLatencyHigh"],

@@ -1,182 +1,66 @@
-//! The sections of [`SharedConfig`]. They are not fields of [`Config`], because new fields would
-//! break programs that build a `Config` with a struct literal.
+//! The sections that apply to the whole process, rather than to one component.
 
-use super::canary::CanaryConfig;
 use super::error::KeyError;
 use super::filter::FilterKeys;
 use super::schema::{Table, set_if_some, settings};
-use super::{Config, ConfigError, Schema, Span, WorstConfig};
+use super::{Config, Span};
 use std::collections::BTreeMap;
-use std::path::Path;
-use tachometer_alerting::{check_expected_latency, check_label_role};
-use tachometer_catalogue::raft::rows::{OTHER_GROUPS, is_group_name};
-use tachometer_engine::diagnostics::{Level, log_message};
-use tachometer_engine::naming::{check_peaks, checked_labels};
+use tachometer_engine::naming::check_peaks;
 use tachometer_engine::runtime::configure_peaks;
-use tachometer_engine::{Budget, Error, Kind, Peaks};
+use tachometer_engine::{Budget, Error, Peaks};
 #[cfg(feature = "http")]
 use tachometer_serve::{ListenerBuilder, configure};
 use tachometer_support::limits::{
     DEFAULT_QUERY_BYTES, DEFAULT_QUERY_SAMPLES, DEFAULT_QUERY_TIME_LIMIT,
 };
 
-/// The process-wide sections that are not fields of [`Config`].
-#[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
-pub struct SharedConfig {
-    /// Query limits and language options.
-    pub queries: QueriesConfig,
-    /// The total memory and CPU budget.
-    pub budget: BudgetConfig,
-    /// Optional parts of the exposition formats.
-    pub formats: FormatsConfig,
-    /// What `/metrics` returns.
-    pub scrape: ScrapeConfig,
-    /// Exporting separate series only for the label values that rank worst by a metric.
-    pub worst: WorstConfig,
-    /// Recent extremes of histograms and gauges.
-    pub peaks: PeaksConfig,
-    /// `[rules.external_labels]`: labels to add to the alerts that are sent. `tachometer::start`
-    /// passes them to `NotifierBuilder::external_label` and `RuleSettings::external_labels`.
-    pub external_labels: BTreeMap<String, String>,
-    /// `rules.keep_built_in`: whether a `Monitor` evaluates its default rules in addition to the
-    /// configured rule files. The default is `true`.
-    pub keep_built_in: bool,
-    /// `rules.expected_latency`: the time within which the clients of a Raft group expect a
-    /// response. A `Monitor` derives the latency limits of the Raft alerts from it.
-    pub expected_latency: Option<Span>,
-    /// `[rules.label_roles]`: whether a label separates clusters (`cluster`) or the nodes of one (`node`).
-    pub label_roles: BTreeMap<String, String>,
-    /// `groups.pinned`: the Raft groups that a `Monitor` pins in every `Groups` of its registry.
-    pub pinned_groups: Vec<String>,
-    /// The top-level key `enabled`: whether a `Monitor` starts anything. The default is `true`.
-    pub enabled: bool,
-    /// `[canary.NAME]`, which a `Monitor` starts.
-    pub(super) canaries: BTreeMap<String, CanaryConfig>,
-}
-
-impl Default for SharedConfig {
-    fn default() -> SharedConfig {
-        Schema::default().split().1
-    }
-}
-
-impl SharedConfig {
-    /// Applies all of these sections to the process. Call this before starting the engine.
+impl Config {
+    /// Applies `[process]`, `[budget]`, `[queries]`, `[formats]`, `[scrape]`, `[worst]` and
+    /// `[peaks]`. Call this before registering any metric.
+    ///
+    /// A section that has only default values is skipped, so whatever the application has set for
+    /// it in code stays in effect.
     ///
     /// # Errors
-    /// Returns an error if a budget limit is below its minimum, or if a section is invalid.
-    pub fn apply(&self) -> Result<(), Error> {
-        self.apply_sections(|_| true)
-    }
-
-    /// Like [`apply`](Self::apply), but skips each section that has only default values. Whatever
-    /// the application has set in code for a skipped section stays in effect.
-    ///
-    /// # Errors
-    /// See [`apply`](Self::apply).
-    pub fn apply_changes(&self) -> Result<(), Error> {
-        self.apply_sections(|section| !section.non_default_keys().is_empty())
-    }
-
-    fn apply_sections(&self, is_selected: fn(&dyn Table) -> bool) -> Result<(), Error> {
+    /// Returns an error if a section is invalid, or if `[process]` has a key but a thread has
+    /// already recorded.
+    pub fn apply_process_wide(&self) -> Result<(), Error> {
+        let is_set = |section: &dyn Table| !section.non_default_keys().is_empty();
+        self.process.apply()?;
         #[cfg(feature = "promql")]
-        if is_selected(&self.queries) {
+        if is_set(&self.queries) {
             self.queries.apply();
         }
-        if is_selected(&self.formats) {
+        if is_set(&self.formats) {
             self.formats.apply();
         }
         #[cfg(feature = "http")]
-        if is_selected(&self.scrape) {
+        if is_set(&self.scrape) {
             self.scrape.apply()?;
         }
-        if is_selected(&self.worst) {
+        if is_set(&self.worst) {
             self.worst.apply()?;
         }
-        if is_selected(&self.peaks) {
+        if is_set(&self.peaks) {
             self.peaks.apply()?;
         }
-        if is_selected(&self.budget) {
+        if is_set(&self.budget) {
             self.budget.apply()?;
         }
         Ok(())
     }
 
-    pub(super) fn check(&self) -> Result<(), KeyError> {
+    /// Validates the sections that [`Config::apply_process_wide`] applies.
+    pub(super) fn check_process_wide(&self) -> Result<(), KeyError> {
         let in_section = |section| move |error| KeyError::for_setting(&[section], error, &[]);
+        self.process.check()?;
         self.budget.to_budget().check().map_err(in_section("budget"))?;
         self.scrape.filter().check(&["scrape"])?;
         #[cfg(feature = "http")]
         configure::check_settings(&self.scrape.builder()).map_err(in_section("scrape"))?;
         self.worst.to_worst().map_err(in_section("worst"))?;
-        self.peaks.check().map_err(in_section("peaks"))?;
-        checked_labels(self.external_labels.clone().into_iter().collect(), Kind::Gauge)
-            .map_err(|error| KeyError::from_error(&["rules", "external_labels"], error))?;
-        self.check_groups()?;
-        self.check_rules()
+        self.peaks.check().map_err(in_section("peaks"))
     }
-
-    pub(super) fn check_groups(&self) -> Result<(), KeyError> {
-        if !self.pinned_groups.iter().all(|name| is_group_name(name)) {
-            let reason = format!(
-                r#"no group is called "" or "{OTHER_GROUPS}"; expected names like "orders/7""#
-            );
-            return Err(KeyError::at(&["groups", "pinned"], reason));
-        }
-        Ok(())
-    }
-
-    pub(super) fn check_rules(&self) -> Result<(), KeyError> {
-        for (name, role) in &self.label_roles {
-            check_label_role(name, role)
-                .map_err(|reason| KeyError::at(&["rules", "label_roles", name], reason))?;
-        }
-        let result = self.expected_latency.map_or(Ok(()), check_expected_latency);
-        result.map_err(|reason| KeyError::at(&["rules", "expected_latency"], reason))
-    }
-}
-
-/// Returns only `config`, and logs a warning if a key of `shared` differs from its default.
-pub(super) fn discard_shared((config, shared): (Config, SharedConfig)) -> Config {
-    let sections: [(&str, &dyn Table); 6] = [
-        ("budget", &shared.budget),
-        ("queries", &shared.queries),
-        ("formats", &shared.formats),
-        ("scrape", &shared.scrape),
-        ("worst", &shared.worst),
-        ("peaks", &shared.peaks),
-    ];
-    let mut keys = Vec::new();
-    for (name, section) in sections {
-        keys.extend(section.non_default_keys().iter().map(|key| format!("`{name}.{key}`")));
-    }
-
-    for (key, is_set) in [
-        ("external_labels", !shared.external_labels.is_empty()),
-        ("label_roles", !shared.label_roles.is_empty()),
-        ("keep_built_in", !shared.keep_built_in),
-        ("expected_latency", shared.expected_latency.is_some()),
-    ] {
-        keys.extend(is_set.then(|| format!("`rules.{key}`")));
-    }
-    if !shared.enabled {
-        keys.push("`enabled`".to_owned());
-    }
-    if !shared.pinned_groups.is_empty() {
-        keys.push("`groups.pinned`".to_owned());
-    }
-    keys.extend(shared.canaries.keys().map(|name| format!("`canary.{name}`")));
-    if !keys.is_empty() {
-        let message = format!(
-            "the configuration sets {}, which a `Config` cannot hold; unless the application \
-             applies these separately, load the file with `tachometer::start_from_file` or \
-             `Config::load_all`",
-            keys.join(", ")
-        );
-        log_message(Level::Warn, message);
-    }
-    config
 }
 
 settings! {
@@ -194,15 +78,6 @@ settings! {
 }
 
 impl BudgetConfig {
-    /// Loads this section from the file at `path`, or uses the defaults if `path` is `None`, and
-    /// applies overrides from the environment.
-    ///
-    /// # Errors
-    /// See [`Config::load_all`].
-    pub fn load(path: Option<&Path>) -> Result<BudgetConfig, ConfigError> {
-        Config::load_all(path).map(|(_, shared)| shared.budget)
-    }
-
     /// Sets the budget of this process. See [`Budget::apply`].
     ///
     /// # Errors
@@ -238,21 +113,14 @@ settings! {
 }
 
 impl QueriesConfig {
-    /// Loads this section from the file at `path`, or uses the defaults if `path` is `None`, and
-    /// applies overrides from the environment.
-    ///
-    /// # Errors
-    /// See [`Config::load_all`].
-    pub fn load(path: Option<&Path>) -> Result<QueriesConfig, ConfigError> {
-        Config::load_all(path).map(|(_, shared)| shared.queries)
-    }
-
     /// Sets the process-wide query limits and language options. They apply to listeners and query
     /// settings that are created afterwards. Requires the `promql` feature.
     ///
     /// ```
     /// use tachometer::{config::QueriesConfig, query::Settings};
-    /// QueriesConfig { max_samples: 1_000_000, ..QueriesConfig::default() }.apply();
+    /// let mut queries = QueriesConfig::default();
+    /// queries.max_samples = 1_000_000;
+    /// queries.apply();
     /// assert_eq!(Settings::default().max_samples, 1_000_000);
     /// ```
     #[cfg(feature = "promql")]
@@ -276,22 +144,15 @@ settings! {
 }
 
 impl FormatsConfig {
-    /// Loads this section from the file at `path`, or uses the defaults if `path` is `None`, and
-    /// applies overrides from the environment.
-    ///
-    /// # Errors
-    /// See [`Config::load_all`].
-    pub fn load(path: Option<&Path>) -> Result<FormatsConfig, ConfigError> {
-        Config::load_all(path).map(|(_, shared)| shared.formats)
-    }
-
     /// Applies these settings to all listeners and push targets that this process creates
     /// afterwards.
     ///
     /// ```
     /// use tachometer::config::FormatsConfig;
     /// use tachometer::{Encoder, Engine, OpenMetricsEncoder, Registry};
-    /// FormatsConfig { created: false }.apply();
+    /// let mut formats = FormatsConfig::default();
+    /// formats.created = false;
+    /// formats.apply();
     /// let registry = Registry::new();
     /// registry.counter("requests_total", "Requests.")?;
     /// let engine = Engine::builder().registry(&registry).start()?;
@@ -306,7 +167,6 @@ impl FormatsConfig {
 
 settings! {
     /// The `[scrape]` section: what `/metrics` returns.
-    #[non_exhaustive]
     pub struct ScrapeConfig {
         /// Maps a label to the counters and histograms that are summed over that label. An entry is
         /// a metric name, or a prefix followed by `*`. See `ListenerBuilder::sum_over`.
@@ -355,7 +215,6 @@ impl ScrapeConfig {
 
 settings! {
     /// The `[peaks]` section: recent extremes of histograms and gauges. See [`Peaks`].
-    #[non_exhaustive]
     pub struct PeaksConfig {
         /// How long an extreme value is exported after it occurred. Use at least the scrape
         /// interval. The history extends it to two steps of its coarsest tier. If unset, the
