@@ -5,7 +5,8 @@
 //! `degraded`, and `tachometer_degradations` counts it. The application's readiness is unaffected.
 //!
 //! A limit whose name starts with `DEFAULT_` can be configured. In the tables, "An error" means
-//! that the caller receives an error that names the limit.
+//! that the caller receives an error that names the limit. A limit of an optional component needs
+//! that component's feature.
 //!
 //! The tables use these terms:
 //!
@@ -232,29 +233,27 @@
 //! | [`MAX_JSON_BYTES`] per artifact, [`MAX_DECODED_BYTES`] of memory for its metrics | The metrics are omitted. | The artifact's `metrics_left_out` |
 //! | [`ARTIFACT_PERIOD`] between writes | Changes go into the next write. They are lost only if the process receives a `SIGKILL` first. | – |
 //!
-// An item that the enabled features lack links to the list of features.
+//! [`Window::longest_gap`]: crate::history::Window::longest_gap
+
+// The tables also link to the limits of features that are off.
 #![cfg_attr(
-    feature = "history",
-    doc = "[`Window::longest_gap`]: crate::history::Window::longest_gap"
-)]
-#![cfg_attr(not(feature = "history"), doc = manual_link!("`Window::longest_gap`", "features"))]
-#![cfg_attr(not(feature = "rules"), doc = manual_link!("`MAX_RECORDED_BYTES`", "features"))]
-#![cfg_attr(not(feature = "rules"), doc = manual_link!("`MAX_RULE_FILES_EXPANDED_BYTES`", "features"))]
-#![cfg_attr(not(feature = "rules"), doc = manual_link!("`MAX_RULE_FILE_EXPANDED_BYTES`", "features"))]
-#![cfg_attr(not(feature = "rules"), doc = manual_link!("`MAX_RULE_FILE_REGEX_BYTES`", "features"))]
-#![cfg_attr(not(feature = "push"), doc = manual_link!("`MAX_PUSH_LINES_BYTES`", "features"))]
-#![cfg_attr(not(feature = "source"), doc = manual_link!("`SOURCE_SERIES_BYTES`", "features"))]
-#![cfg_attr(
-    not(any(feature = "config", feature = "http", feature = "notify", feature = "push", feature = "source")),
-    doc = manual_link!("`MAX_PEM_BYTES`", "features"),
-    doc = manual_link!("`MAX_SECRET_BYTES`", "features")
+    not(all(feature = "full", feature = "testing")),
+    allow(rustdoc::broken_intra_doc_links)
 )]
 
 pub use tachometer_adapters::limits::*;
+#[cfg(feature = "health")]
+pub use tachometer_alerting::health::limits::*;
+#[cfg(feature = "notify")]
+pub use tachometer_alerting::notify::limits::*;
 #[cfg(feature = "rules")]
 pub use tachometer_alerting::rules::limits::*;
+#[cfg(feature = "config")]
+pub use tachometer_config::limits::*;
 pub use tachometer_engine::limits::*;
 pub use tachometer_export::limits::*;
+#[cfg(feature = "history")]
+pub use tachometer_history::limits::*;
 #[cfg(any(
     feature = "config",
     feature = "http",
@@ -265,7 +264,12 @@ pub use tachometer_export::limits::*;
 pub use tachometer_net::limits::*;
 #[cfg(feature = "push")]
 pub use tachometer_push::limits::*;
+#[cfg(feature = "promql")]
+pub use tachometer_query::limits::*;
+#[cfg(feature = "http")]
+pub use tachometer_serve::limits::*;
 #[cfg(feature = "source")]
 pub use tachometer_source::limits::*;
 pub use tachometer_support::input::limits::*;
-pub use tachometer_support::limits::*;
+#[cfg(feature = "testing")]
+pub use tachometer_testing::limits::*;

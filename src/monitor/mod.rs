@@ -19,6 +19,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 use tachometer_alerting::health::Health;
 use tachometer_alerting::notify::Notifier;
+use tachometer_alerting::notify::limits::DEFAULT_NOTIFY_FLUSH_LIMIT;
 use tachometer_alerting::rules::status::evaluator;
 use tachometer_alerting::rules::{RuleFile, RuleManager};
 use tachometer_config::{Canaries, Config};
@@ -28,7 +29,6 @@ use tachometer_engine::{Engine, Error, ManualClock};
 use tachometer_history::History;
 use tachometer_query::Settings;
 use tachometer_serve::{Listener, ListenerBuilder};
-use tachometer_support::limits::DEFAULT_NOTIFY_FLUSH_LIMIT;
 use tachometer_support::sync::Mutex;
 use tachometer_support::worker::{Mailbox, Worker};
 

@@ -5,13 +5,13 @@ use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
+use tachometer_alerting::rules::limits::MAX_RULE_FILE_BYTES;
 use tachometer_config::RulesConfig;
 use tachometer_engine::diagnostics::{Condition, Level, Part, log_message};
 use tachometer_engine::runtime::{EngineExt as _, EngineStatus, Subscriber};
 use tachometer_engine::{Engine, Error, Snapshot};
 use tachometer_net::caller::Caller;
 use tachometer_support::input::read_file;
-use tachometer_support::limits::MAX_RULE_FILE_BYTES;
 use tachometer_support::sync::Mutex;
 
 /// How often the files are checked. With a manual clock, they are checked at each snapshot.

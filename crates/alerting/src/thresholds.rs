@@ -6,7 +6,10 @@ use crate::span::Span;
 use serde::{Deserialize, Serialize};
 use std::ops::RangeInclusive;
 use std::time::Duration;
-use tachometer_support::limits::MAX_ALERT_TIME;
+
+/// The maximum duration in a threshold of the ready-made alerts. It equals the retention of the
+/// default history.
+pub const MAX_ALERT_TIME: Duration = Duration::from_secs(24 * 3_600);
 
 /// Alert thresholds for a consensus node. Each threshold that is set produces one alert.
 ///

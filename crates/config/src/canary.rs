@@ -6,7 +6,7 @@ mod start;
 #[cfg(feature = "canary")]
 pub use start::Canaries;
 
-use super::check::Inputs;
+use super::check::{Inputs, check_count};
 use super::connection::ConnectionKeys;
 use super::error::KeyError;
 use super::schema::{Table as _, settings};
@@ -71,12 +71,7 @@ settings! {
 
 impl Config {
     pub(super) fn check_canaries(&self, inputs: Inputs) -> Result<(), KeyError> {
-        let count = self.canary.len();
-        if count > MAX_CANARIES {
-            let reason =
-                format!("there are {count} of these sections, but the limit is {MAX_CANARIES}");
-            return Err(KeyError::at(&["canary"], reason));
-        }
+        check_count("canary", self.canary.len(), MAX_CANARIES, "")?;
         for (name, canary) in &self.canary {
             canary.check_request(&["canary", name])?;
             canary.check_labels(&["canary", name, "labels"])?;

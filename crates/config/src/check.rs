@@ -4,8 +4,13 @@
 use super::error::KeyError;
 use super::{Config, ConfigError};
 use std::path::Path;
+#[cfg(feature = "notify")]
+use tachometer_alerting::notify::limits::MAX_NOTIFY_ENDPOINTS;
 use tachometer_net::secret::shown_program;
-use tachometer_support::limits::{MAX_NOTIFY_ENDPOINTS, MAX_PUSH_TARGETS, MAX_SOURCES};
+#[cfg(feature = "push")]
+use tachometer_push::limits::MAX_PUSH_TARGETS;
+#[cfg(feature = "source")]
+use tachometer_source::limits::MAX_SOURCES;
 
 /// Whether to read the secrets and files that a configuration refers to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -96,20 +101,17 @@ impl Config {
         self.rules.check(inputs)?;
         self.groups.check()?;
         self.alerts.check().map_err(|(key, reason)| KeyError::at(&["alerts", key], reason))?;
-        let use_backend =
-            "; for more, scrape them with Prometheus and run `tacho fleet --backend URL`";
-        for (section, count, limit, advice) in [
-            ("notify", self.notify.len(), MAX_NOTIFY_ENDPOINTS, ""),
-            ("sources", self.sources.len(), MAX_SOURCES, use_backend),
-            ("targets", self.targets.len(), MAX_PUSH_TARGETS, ""),
-        ] {
-            if count > limit {
-                let reason = format!(
-                    "there are {count} of these sections, but the limit is {limit}{advice}"
-                );
-                return Err(KeyError::at(&[section], reason));
-            }
-        }
+        #[cfg(feature = "notify")]
+        check_count("notify", self.notify.len(), MAX_NOTIFY_ENDPOINTS, "")?;
+        #[cfg(feature = "source")]
+        check_count(
+            "sources",
+            self.sources.len(),
+            MAX_SOURCES,
+            "; for more, scrape them with Prometheus and run `tacho fleet --backend URL`",
+        )?;
+        #[cfg(feature = "push")]
+        check_count("targets", self.targets.len(), MAX_PUSH_TARGETS, "")?;
 
         for (name, handler) in &self.notify {
             handler.check(name, inputs)?;
@@ -122,6 +124,21 @@ impl Config {
         }
         self.check_canaries(inputs)
     }
+}
+
+/// Checks that at most `limit` sections are named `[section.NAME]`. An error ends with `advice`.
+pub(super) fn check_count(
+    section: &str,
+    count: usize,
+    limit: usize,
+    advice: &str,
+) -> Result<(), KeyError> {
+    if count > limit {
+        let reason =
+            format!("there are {count} of these sections, but the limit is {limit}{advice}");
+        return Err(KeyError::at(&[section], reason));
+    }
+    Ok(())
 }
 
 fn check_program(program: &Path) -> Result<(), String> {

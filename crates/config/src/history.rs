@@ -12,9 +12,9 @@ use tachometer_engine::{Engine, Error};
 #[cfg(feature = "history")]
 use tachometer_history::{History, HistoryBuilder};
 #[cfg(feature = "backend")]
-use tachometer_serve::backend::Backend;
-use tachometer_support::limits::{
-    DEFAULT_HISTORY_BYTES, DEFAULT_HISTORY_DISK_BYTES, DEFAULT_HISTORY_TIERS, MAX_HTTP_ANSWER_BYTES,
+use tachometer_serve::{backend::Backend, limits::MAX_HTTP_ANSWER_BYTES};
+use tachometer_support::defaults::{
+    DEFAULT_HISTORY_BYTES, DEFAULT_HISTORY_DISK_BYTES, DEFAULT_HISTORY_TIERS,
 };
 
 settings! {

@@ -87,6 +87,9 @@ mod filter;
 mod groups;
 mod health;
 mod history;
+// Applications find these in `tachometer::limits`.
+#[doc(hidden)]
+pub mod limits;
 mod listener;
 mod load;
 mod notify;

@@ -7,7 +7,7 @@ use super::{Secret, Span};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use tachometer_support::limits::{
+use tachometer_support::defaults::{
     HTTP_HEADER_TIMEOUT, MAX_HTTP_CONNECTIONS, MAX_HTTP_HEADER_BYTES, MAX_HTTP_RENDERS,
 };
 #[cfg(feature = "http")]

@@ -6,10 +6,10 @@ use super::files::resolve_paths;
 use super::overrides::{Variable, apply_variables, attribute_error, overriding_variables};
 use super::schema::Setting as _;
 use super::{BackendFlags, Config, ConfigError};
+use crate::limits::MAX_CONFIG_BYTES;
 use std::ffi::OsString;
 use std::path::Path;
 use tachometer_support::input::{read_at_most, text::decoded};
-use tachometer_support::limits::MAX_CONFIG_BYTES;
 use toml::de::DeTable;
 
 /// A configuration that has been read and checked.

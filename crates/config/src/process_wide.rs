@@ -10,7 +10,7 @@ use tachometer_engine::runtime::configure_peaks;
 use tachometer_engine::{Budget, Error, Peaks};
 #[cfg(feature = "http")]
 use tachometer_serve::{ListenerBuilder, configure};
-use tachometer_support::limits::{
+use tachometer_support::defaults::{
     DEFAULT_QUERY_BYTES, DEFAULT_QUERY_SAMPLES, DEFAULT_QUERY_TIME_LIMIT,
 };
 

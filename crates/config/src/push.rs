@@ -10,7 +10,7 @@ use tachometer_export::{
     CsvEncoder, InfluxEncoder, OpenMetricsEncoder, ProtobufEncoder, Temporality, TextEncoder,
 };
 use tachometer_push::{Pusher, PusherBuilder, Target};
-use tachometer_support::limits::{DEFAULT_PUSH_INTERVAL, DEFAULT_PUSH_TIME_LIMIT};
+use tachometer_support::defaults::{DEFAULT_PUSH_INTERVAL, DEFAULT_PUSH_TIME_LIMIT};
 #[cfg(feature = "remote-write")]
 use {super::TargetVersion, tachometer_export::RemoteWriteVersion};
 

@@ -7,10 +7,9 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::collections::BTreeMap;
 use std::num::NonZeroU32;
 use tachometer_engine::columns::precision_of;
-use tachometer_engine::limits::{DEFAULT_FAMILY_LIMIT, MAX_SAMPLE_EVERY};
+use tachometer_engine::limits::{DEFAULT_FAMILY_LIMIT, DEFAULT_SAMPLE_EVERY, MAX_SAMPLE_EVERY};
 use tachometer_engine::naming::{check_pattern, check_settings};
 use tachometer_engine::{Error, Precision, Registry, RegistrySettings, Sampler};
-use tachometer_support::limits::DEFAULT_SAMPLE_EVERY;
 
 settings! {
     /// The `[recording]` section: histogram precision, the family limit and sampling. See

@@ -8,14 +8,13 @@ use super::{Config, RulesConfig};
 use std::collections::HashSet;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
-use tachometer_alerting::rules::limits::MAX_RULE_FILES_EXPANDED_BYTES;
+use tachometer_alerting::rules::limits::{MAX_RULE_FILE_BYTES, MAX_RULE_FILES_EXPANDED_BYTES};
 use tachometer_alerting::rules::status::{beyond_retention, expanded_bytes};
 use tachometer_alerting::rules::{RuleFile, RuleManager, RuleManagerBuilder, RuleSettings};
 use tachometer_engine::Error;
 use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_support::input::text::{decoded, find_typographic_char};
 use tachometer_support::input::{Allowance, read_file};
-use tachometer_support::limits::MAX_RULE_FILE_BYTES;
 
 /// Requires the `history` and `rules` features.
 impl RulesConfig {

@@ -4,13 +4,13 @@ use super::check::Inputs;
 use super::error::KeyError;
 use super::schema::{Table as _, settings};
 use super::{Config, Span};
+use crate::limits::MAX_RULE_FILES;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 use tachometer_alerting::{check_expected_latency, check_label_role};
 use tachometer_engine::Kind;
 use tachometer_engine::naming::checked_labels;
-use tachometer_support::limits::MAX_RULE_FILES;
 
 settings! {
     /// The `[rules]` section: rules that the process evaluates itself. See `RuleManager` (features

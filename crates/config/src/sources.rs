@@ -165,7 +165,7 @@ impl SourceConfig {
             (None, None) => String::new(),
         };
         let interval =
-            self.interval.unwrap_or(Span(tachometer_support::limits::DEFAULT_SOURCE_INTERVAL));
+            self.interval.unwrap_or(Span(tachometer_support::defaults::DEFAULT_SOURCE_INTERVAL));
         format!("source {name}: {kind}{location}, every {interval}")
     }
 }

@@ -9,7 +9,7 @@ use super::{Secret, Span, TargetUrl};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use tachometer_support::limits::{
+use tachometer_support::defaults::{
     DEFAULT_PUSH_FLUSH_LIMIT, DEFAULT_PUSH_INTERVAL, DEFAULT_PUSH_RETRY_FIRST,
     DEFAULT_PUSH_RETRY_LONGEST, DEFAULT_PUSH_SPOOL_BYTES, DEFAULT_PUSH_SPOOL_ENTRIES,
     DEFAULT_PUSH_TIME_LIMIT,

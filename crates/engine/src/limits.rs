@@ -1,6 +1,7 @@
 //! The engine's limits on registration, families, snapshots and resources. `tachometer::limits`
 //! documents the behaviour at each limit.
 
+use std::num::NonZeroU32;
 use std::time::Duration;
 
 pub use tachometer_kernel::limits::{
@@ -17,6 +18,9 @@ pub const DEFAULT_FAMILY_LIMIT: usize = 1_000;
 pub const MAX_FAMILY_LIMIT: usize = 1 << 17;
 /// The largest N for sampling one event in N.
 pub const MAX_SAMPLE_EVERY: u32 = 1 << 20;
+/// The default of the configuration key `sample_every`, which makes a `Sampler` measure one event
+/// in this many. The default is 1, so every event is measured.
+pub const DEFAULT_SAMPLE_EVERY: NonZeroU32 = NonZeroU32::MIN;
 /// The maximum number of rejected static handles that are kept for inspection, with their errors.
 pub const MAX_REJECTED: usize = 64;
 /// How many of a metric's slowest operations a snapshot keeps.

@@ -2,7 +2,11 @@
 
 use crate::conditions::Conditions;
 use crate::ending::Ending;
-use crate::limits::LOADING_GRACE;
+use crate::limits::{
+    DEFAULT_HISTORY_BYTES, DEFAULT_HISTORY_DISK_BYTES, DEFAULT_HISTORY_TIERS, HISTORY_PATIENCE,
+    LOADING_GRACE, MAX_HISTORY_SPAN, MAX_HISTORY_TIERS, MIN_HISTORY_BYTES, MIN_HISTORY_DISK_BYTES,
+    MIN_HISTORY_STEP,
+};
 use crate::log::{Directory, LogSettings, LogThread, Queue, load_read_only};
 use crate::metrics::SelfMetrics;
 use crate::owner::{Backlog, StoreOwner};
@@ -18,11 +22,6 @@ use tachometer_engine::external::request_scrape_times;
 use tachometer_engine::resources::{Claim, MemoryPart, Throttle, Work, within_cgroup};
 use tachometer_engine::runtime::{EngineExt as _, registry_age, registry_id};
 use tachometer_engine::{Engine, Error};
-use tachometer_support::limits::{
-    DEFAULT_HISTORY_BYTES, DEFAULT_HISTORY_DISK_BYTES, DEFAULT_HISTORY_TIERS, HISTORY_PATIENCE,
-    MAX_HISTORY_SPAN, MAX_HISTORY_TIERS, MIN_HISTORY_BYTES, MIN_HISTORY_DISK_BYTES,
-    MIN_HISTORY_STEP,
-};
 
 /// A builder for a [`History`].
 #[derive(Clone, Debug)]
@@ -52,7 +51,7 @@ impl HistoryBuilder {
     /// coarser tier stores the last snapshot of each step.
     ///
     /// If no tier is added, the history uses
-    /// [`DEFAULT_HISTORY_TIERS`](tachometer_support::limits::DEFAULT_HISTORY_TIERS): one second for
+    /// [`DEFAULT_HISTORY_TIERS`](crate::limits::DEFAULT_HISTORY_TIERS): one second for
     /// 15 minutes, and 15 seconds for 24 hours.
     pub fn tier(mut self, step: Duration, span: Duration) -> Self {
         self.tiers.push((step, span));
@@ -60,7 +59,7 @@ impl HistoryBuilder {
     }
 
     /// Sets the memory limit, in bytes. Defaults to
-    /// [`DEFAULT_HISTORY_BYTES`](tachometer_support::limits::DEFAULT_HISTORY_BYTES), or to a
+    /// [`DEFAULT_HISTORY_BYTES`](crate::limits::DEFAULT_HISTORY_BYTES), or to a
     /// quarter of the memory limit of the process's control group if that is less.
     ///
     /// Without a directory, a coarser tier that had to be emptied at this limit pauses for half of
@@ -86,7 +85,7 @@ impl HistoryBuilder {
     }
 
     /// Sets the size limit of the directory, in bytes. Defaults to
-    /// [`DEFAULT_HISTORY_DISK_BYTES`](tachometer_support::limits::DEFAULT_HISTORY_DISK_BYTES).
+    /// [`DEFAULT_HISTORY_DISK_BYTES`](crate::limits::DEFAULT_HISTORY_DISK_BYTES).
     pub fn disk_bytes(mut self, bytes: u64) -> Self {
         self.disk_bytes = bytes;
         self

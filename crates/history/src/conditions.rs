@@ -1,14 +1,14 @@
 //! Reports lost data to the engine, which logs it and shows it in health reports.
 
+use crate::limits::{
+    DEFAULT_HISTORY_BYTES, DEFAULT_HISTORY_DISK_BYTES, DEFAULT_HISTORY_TIERS, HISTORY_BLOCK_ROWS,
+};
 use crate::log;
 use crate::store::priority::Purpose;
 use crate::store::timeline::millis;
 use crate::store::{MIN_RETENTION_MS, Store};
 use tachometer_engine::diagnostics::{Condition, Level, Part, log_message};
 use tachometer_engine::runtime::EngineHandle;
-use tachometer_support::limits::{
-    DEFAULT_HISTORY_BYTES, DEFAULT_HISTORY_DISK_BYTES, DEFAULT_HISTORY_TIERS, HISTORY_BLOCK_ROWS,
-};
 use tachometer_support::sync::Mutex;
 
 /// The ways in which a history can lose data.

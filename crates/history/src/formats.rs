@@ -10,6 +10,7 @@ pub use crate::encoding::numbers::{
 use crate::encoding::dense::{Compressor, DenseReader};
 use crate::encoding::plain;
 use crate::float_histogram::max_bucket_count;
+use crate::limits::HISTORY_BLOCK_ROWS;
 use crate::log::{Header, SegmentReader, load_segments};
 use crate::{History, Store};
 use std::collections::BTreeMap;
@@ -19,7 +20,6 @@ use tachometer_engine::Precision;
 use tachometer_engine::columns::BucketDelta;
 use tachometer_engine::resources::{Claim, MemoryPart};
 use tachometer_records::{Checksum, HEADER_BYTES, seal};
-use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 
 /// A histogram's value or increase: its non-empty buckets as ascending `(bucket_index, count)`
 /// pairs, and the sum.

@@ -53,7 +53,7 @@ mod encoding;
 mod ending;
 mod float_histogram;
 pub mod formats;
-mod limits;
+pub mod limits;
 mod log;
 mod metrics;
 mod owner;
@@ -75,6 +75,7 @@ pub use log::{Damage, Persistence};
 pub use metrics::self_monitoring_declarations;
 pub use window::{Window, WindowSeries};
 
+use crate::limits::HISTORY_PATIENCE;
 use conditions::{Conditions, Status};
 use ending::Ending;
 use log::LogThread;
@@ -91,7 +92,6 @@ use tachometer_engine::naming::has_labels;
 use tachometer_engine::resources::{Claim, Throttle, Work};
 use tachometer_engine::runtime::Subscriber;
 use tachometer_engine::{Error, SlowOperation, Snapshot};
-use tachometer_support::limits::HISTORY_PATIENCE;
 
 /// The stored snapshots of an engine. See the documentation of `tachometer::history`.
 ///
@@ -384,7 +384,7 @@ impl History {
 
     /// Returns the parts of the directory that could not be read at startup and were skipped, each
     /// with its file, offset and reason. The list has at most
-    /// [`MAX_HISTORY_DAMAGE`](tachometer_support::limits::MAX_HISTORY_DAMAGE) entries.
+    /// [`MAX_HISTORY_DAMAGE`](crate::limits::MAX_HISTORY_DAMAGE) entries.
     pub fn damage(&self) -> &[Damage] {
         // Wait until loading has finished.
         drop(self.store());

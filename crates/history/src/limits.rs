@@ -1,8 +1,46 @@
-//! Internal limits of the history. The public limits are in [`tachometer_support::limits`].
+//! Limits of the history.
+//!
+//! A history stores past snapshots in *tiers* of different resolutions. A tier stores one *row* of
+//! values per *step*, and retains it for the tier's *span*.
 
 use std::time::Duration;
 use tachometer_engine::limits::{MAX_HISTOGRAMS, SLOWEST_OPERATIONS};
-use tachometer_support::limits::{HISTORY_BLOCK_ROWS, MIN_HISTORY_DISK_BYTES};
+
+pub use tachometer_support::defaults::{
+    DEFAULT_HISTORY_BYTES, DEFAULT_HISTORY_DISK_BYTES, DEFAULT_HISTORY_TIERS, HISTORY_GAP,
+};
+
+/// The maximum number of tiers in a history.
+pub const MAX_HISTORY_TIERS: usize = 4;
+/// The minimum step of a history tier.
+pub const MIN_HISTORY_STEP: Duration = Duration::from_millis(1);
+/// The maximum span of a history tier: ten years.
+pub const MAX_HISTORY_SPAN: Duration = Duration::from_secs(10 * 366 * 24 * 60 * 60);
+/// The lowest allowed memory limit of a history.
+pub const MIN_HISTORY_BYTES: usize = 64 << 10;
+/// The number of rows in a history block. The finest tier has one row per snapshot, and the other
+/// tiers have one row per step. A block is compressed and evicted as a whole.
+pub const HISTORY_BLOCK_ROWS: usize = 240;
+/// The lowest allowed disk space limit of a history.
+pub const MIN_HISTORY_DISK_BYTES: u64 = 256 << 10;
+/// The number of files, called segments, into which a tier's span is divided on disk. A segment is
+/// closed once it covers the span divided by this number.
+pub const HISTORY_SPAN_SEGMENTS: i64 = 8;
+/// The maximum size of one history row on disk.
+pub const MAX_HISTORY_RECORD_BYTES: usize = 256 << 20;
+/// The maximum number of history rows queued for writing to disk.
+pub const MAX_HISTORY_QUEUE_ROWS: usize = 1_024;
+/// The maximum size of the history rows queued for writing to disk, not counting the last row.
+pub const MAX_HISTORY_QUEUE_BYTES: usize = 32 << 20;
+/// The interval at which a history is synced to disk. A power failure can lose this much data.
+pub const HISTORY_LOG_SYNC: Duration = Duration::from_secs(5);
+/// The delay before a history retries after a failed write to disk.
+pub const HISTORY_LOG_RETRY: Duration = Duration::from_secs(5);
+/// How long a reader waits for persisted history that is still being loaded from disk. The
+/// application's startup and recording do not wait for it.
+pub const HISTORY_PATIENCE: Duration = Duration::from_secs(60);
+/// The maximum number of damaged parts of a persisted history that are reported individually.
+pub const MAX_HISTORY_DAMAGE: usize = 1_000;
 
 /// The number of segments (files of the log) into which the disk space limit is divided.
 pub(crate) const SEGMENTS_PER_LOG: u64 = 32;
@@ -53,3 +91,6 @@ const _: () = assert!(
 );
 const _: () =
     assert!(MIN_COMPRESSION_SNAPSHOTS < HISTORY_BLOCK_ROWS as u64, "compression must keep up");
+const _: () = assert!(HISTORY_BLOCK_ROWS <= u16::MAX as usize, "a block has a 16-bit row count");
+const _: () =
+    assert!(MAX_HISTORY_RECORD_BYTES <= u32::MAX as usize, "a record has a 32-bit length");

@@ -8,6 +8,7 @@
 //! If the log is large, the temporary store first gets the log's newest rows. It never writes to
 //! disk, and the loaded store reads those rows again, so no row is stored twice.
 
+use crate::limits::{HISTORY_PATIENCE, MAX_HISTORY_QUEUE_ROWS, MAX_HISTORY_TIERS};
 use crate::log::LoadReport;
 #[cfg(feature = "promql")]
 use crate::promql::recorded::{Record, Recorder};
@@ -19,7 +20,6 @@ use std::time::{Duration, Instant};
 use tachometer_engine::Snapshot;
 use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::runtime::EngineHandle;
-use tachometer_support::limits::{HISTORY_PATIENCE, MAX_HISTORY_QUEUE_ROWS, MAX_HISTORY_TIERS};
 use tachometer_support::sync::{Condvar, Mutex, MutexGuard};
 
 /// The backlog takes at most the history's memory limit divided by this number.

@@ -8,12 +8,12 @@
 mod tests;
 
 use crate::History;
+use crate::limits::HISTORY_PATIENCE;
 use crate::owner::OwnedStore;
 use std::sync::MutexGuard;
 use std::time::Instant;
 #[cfg(feature = "promql")]
 use tachometer_query::{QueryError, current};
-use tachometer_support::limits::HISTORY_PATIENCE;
 
 /// Why a range cannot be read.
 pub(crate) const STILL_LOADING: &str = "the persisted history is still being loaded from disk, and \

@@ -1,12 +1,12 @@
 //! Sends lines over UDP, in datagrams of whole lines.
 
 use super::transport::{Response, SendResult};
+use crate::limits::{PUSH_DATAGRAMS_AT_ONCE, PUSH_DATAGRAMS_PAUSE};
 use std::io::{self, ErrorKind};
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use tachometer_export::end_of_lines;
 use tachometer_net::client::{Deadline, Dialer, Failure, FailureKind};
 use tachometer_net::delivery::{Outcome, Reason};
-use tachometer_support::limits::{PUSH_DATAGRAMS_AT_ONCE, PUSH_DATAGRAMS_PAUSE};
 
 /// Sends `lines` in datagrams of at most `max_bytes`. The datagrams are sent in short bursts with
 /// pauses in between, because a receiver silently drops datagrams when its buffer is full.

@@ -1,12 +1,12 @@
 //! Gzip compression of payloads in any format.
 
 use super::protocol::Payload;
+use crate::limits::MAX_PUSH_SPOOL_BYTES;
 use flate2::Compression;
 use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
 use std::io::Write as _;
 use tachometer_support::input::read_at_most;
-use tachometer_support::limits::MAX_PUSH_SPOOL_BYTES;
 
 /// Compresses a payload, unless it already has a content encoding.
 pub(super) fn compress(payload: &mut Payload) {

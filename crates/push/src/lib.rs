@@ -45,6 +45,7 @@ pub use status::{Flush, TargetStatus};
 pub use target::{Method, Target};
 pub use validated::check_target;
 
+use crate::limits::{DEFAULT_PUSH_FLUSH_LIMIT, MAX_PUSH_GONE_SERIES, MAX_PUSH_TARGETS};
 use connect_order::ConnectOrder;
 use route::Route;
 use scheduler::{Event, LatestSnapshot, Removals, Scheduler, Shared};
@@ -63,9 +64,6 @@ use tachometer_engine::runtime::{
 use tachometer_engine::{Engine, Error, Snapshot};
 use tachometer_net::client::Lookup;
 use tachometer_net::settings::check_names;
-use tachometer_support::limits::{
-    DEFAULT_PUSH_FLUSH_LIMIT, MAX_PUSH_GONE_SERIES, MAX_PUSH_TARGETS,
-};
 use tachometer_support::sync::Mutex;
 use tachometer_support::worker::{Mailbox, Worker};
 use target::invalid;

@@ -5,7 +5,7 @@ use std::io::{self, Read as _, Write as _};
 use std::net::Shutdown;
 use tachometer_net::client::{Deadline, Dialer, Failure};
 use tachometer_net::delivery::{Outcome, Reason};
-use tachometer_support::limits::MAX_PUSH_RESPONSE_BYTES;
+use tachometer_net::limits::MAX_PUSH_RESPONSE_BYTES;
 
 /// Writes `lines` and waits for the peer to close its side, which confirms that the peer has read
 /// all lines. A peer that closes with unread lines resets the connection instead.

@@ -6,6 +6,7 @@ use super::connect_order::{ConnectOrder, Ticket};
 use super::protocol::Payload;
 use super::target::Settings;
 use super::transport::{SendResult, Transport};
+use crate::limits::MAX_PUSH_RETRY_AFTER;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -13,7 +14,6 @@ use tachometer_engine::Error;
 use tachometer_engine::resources::{CpuGuard, Work};
 use tachometer_engine::runtime::spawn_error;
 use tachometer_net::delivery::{self, Backoff, Delivery, Outcome, Queue, Reason};
-use tachometer_support::limits::MAX_PUSH_RETRY_AFTER;
 use tachometer_support::worker::{Mailbox, Worker};
 
 /// The retry loop's view of a spool, which is only the next payload to send.

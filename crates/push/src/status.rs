@@ -20,7 +20,7 @@ pub struct TargetStatus {
     /// partial success or a remote write 2.0 partial write.
     pub rejected: u64,
     /// The target's most recent message about rejected points, or its most recent warning,
-    /// truncated to [`MAX_PUSH_MESSAGE_BYTES`](tachometer_support::limits::MAX_PUSH_MESSAGE_BYTES).
+    /// truncated to [`MAX_PUSH_MESSAGE_BYTES`](crate::limits::MAX_PUSH_MESSAGE_BYTES).
     pub last_rejection: Option<String>,
     /// When the target last accepted a payload, as time since the Unix epoch.
     pub last_success: Option<Duration>,

@@ -8,6 +8,11 @@ use super::pushgateway::GroupingKey;
 use super::spool::Capacity;
 use super::unix_datagrams;
 use super::validated::ValidatedTarget;
+use crate::limits::{
+    DEFAULT_PUSH_DATAGRAM_BYTES, DEFAULT_PUSH_INTERVAL, DEFAULT_PUSH_RETRY_FIRST,
+    DEFAULT_PUSH_RETRY_LONGEST, DEFAULT_PUSH_SPOOL_BYTES, DEFAULT_PUSH_SPOOL_ENTRIES,
+    DEFAULT_PUSH_TIME_LIMIT, MAX_PUSH_SPOOL_BYTES, MIN_PUSH_INTERVAL,
+};
 use std::path::PathBuf;
 use std::time::Duration;
 use tachometer_engine::columns::Filter;
@@ -16,11 +21,6 @@ use tachometer_engine::{Error, Kind};
 use tachometer_export::{Encoder, TextEncoder};
 use tachometer_net::secret::Secret;
 use tachometer_net::settings::{self, with_endpoint_name};
-use tachometer_support::limits::{
-    DEFAULT_PUSH_DATAGRAM_BYTES, DEFAULT_PUSH_INTERVAL, DEFAULT_PUSH_RETRY_FIRST,
-    DEFAULT_PUSH_RETRY_LONGEST, DEFAULT_PUSH_SPOOL_BYTES, DEFAULT_PUSH_SPOOL_ENTRIES,
-    DEFAULT_PUSH_TIME_LIMIT, MAX_PUSH_SPOOL_BYTES, MIN_PUSH_INTERVAL,
-};
 
 /// The request method of an HTTP target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

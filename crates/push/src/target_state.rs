@@ -13,6 +13,7 @@ use super::route::Route;
 use super::spool::Spool;
 use super::status::TargetStatus;
 use super::validated::ValidatedTarget;
+use crate::limits::MAX_PUSH_GONE_SERIES;
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -24,7 +25,6 @@ use tachometer_engine::columns::{
 use tachometer_engine::naming::Labels;
 use tachometer_engine::runtime::EngineHandle;
 use tachometer_net::delivery::Status;
-use tachometer_support::limits::MAX_PUSH_GONE_SERIES;
 
 const PROTOCOL_PANICKED: &str = "its protocol panicked";
 

@@ -26,7 +26,7 @@ pub enum QueryError {
         /// A description of the problem and how to resolve it.
         reason: String,
     },
-    /// A limit was exceeded; see [`tachometer_support::limits`].
+    /// A limit was exceeded; see [`limits`](crate::limits).
     TooMany {
         /// The resource that is limited.
         what: &'static str,

@@ -14,10 +14,10 @@ use super::select::SampleField;
 use super::settings::Settings;
 use super::source::Source;
 use super::value::{Point, Points, Sample, StepSeries, Steps, Value, merge_duplicates};
+use crate::limits::MAX_QUERY_SUBSTEPS;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
-use tachometer_support::limits::MAX_QUERY_SUBSTEPS;
 
 /// The units of work between two checks of the timeout.
 const WORK_PER_TIMEOUT_CHECK: u64 = 1 << 14;

@@ -41,6 +41,7 @@ mod label_index;
 mod label_map;
 mod labels;
 mod language;
+pub mod limits;
 pub mod literal;
 mod matcher;
 pub mod number;

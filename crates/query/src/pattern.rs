@@ -5,10 +5,10 @@
 
 use super::current::charge;
 use super::error::QueryError;
+use crate::limits::MAX_QUERY_REGEX_BYTES;
 use regex::{Regex, RegexBuilder};
 use std::cell::RefCell;
 use std::sync::Arc;
-use tachometer_support::limits::MAX_QUERY_REGEX_BYTES;
 
 /// The number of automata and caches in a compiled regular expression. The `regex` crate limits the
 /// size of each part separately, so the total can be this many times the limit.

@@ -14,10 +14,10 @@ use super::parse;
 use super::settings::Settings;
 use super::source::{Content, Source, Times, is_stale};
 use super::value::{Sample, StepSeries, Steps, Value};
+use crate::limits::MAX_QUERY_STEPS;
 use std::borrow::Cow;
 use std::fmt;
 use std::sync::Arc;
-use tachometer_support::limits::MAX_QUERY_STEPS;
 use tachometer_support::sort;
 
 /// A parsed PromQL query.

@@ -1,13 +1,13 @@
 //! The settings and limits of queries.
 
 use super::language::Language;
+use crate::limits::{
+    DEFAULT_QUERY_BYTES, DEFAULT_QUERY_POINTS, DEFAULT_QUERY_SAMPLES, DEFAULT_QUERY_TIME_LIMIT,
+};
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::Clock;
 use tachometer_engine::runtime::SystemClock;
-use tachometer_support::limits::{
-    DEFAULT_QUERY_BYTES, DEFAULT_QUERY_POINTS, DEFAULT_QUERY_SAMPLES, DEFAULT_QUERY_TIME_LIMIT,
-};
 use tachometer_support::sync::Mutex;
 
 /// The default of [`Settings::lookback`], as in Prometheus.

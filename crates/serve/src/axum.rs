@@ -2,6 +2,7 @@
 
 mod events;
 
+use crate::limits::MAX_HTTP_FORM_BYTES;
 use crate::request::{self, Route};
 use crate::{Answer, ListenerBuilder, Responder};
 use axum::Router;
@@ -14,7 +15,6 @@ use axum::response::{IntoResponse as _, Response};
 use axum::routing::any;
 use std::sync::Arc;
 use tachometer_engine::{Engine, Error};
-use tachometer_support::limits::MAX_HTTP_FORM_BYTES;
 use tachometer_support::own_requests;
 
 /// Returns an axum router with the endpoints of a [`Listener`](crate::Listener). Requires the

@@ -167,20 +167,20 @@ impl ListenerBuilder {
 
     tachometer_engine::setters! {
         /// Sets the maximum number of concurrent connections. Defaults to
-        /// [`MAX_HTTP_CONNECTIONS`](tachometer_support::limits::MAX_HTTP_CONNECTIONS).
+        /// [`MAX_HTTP_CONNECTIONS`](crate::limits::MAX_HTTP_CONNECTIONS).
         connections(max: usize) => config.limits.connections;
         /// Sets the maximum size of the request line and headers, in bytes. Defaults to
-        /// [`MAX_HTTP_HEADER_BYTES`](tachometer_support::limits::MAX_HTTP_HEADER_BYTES).
+        /// [`MAX_HTTP_HEADER_BYTES`](crate::limits::MAX_HTTP_HEADER_BYTES).
         header_bytes(max: usize) => config.limits.header_bytes;
         /// Sets the timeout for receiving a request, from its first byte to its last, including the
         /// TLS handshake. Defaults to
-        /// [`HTTP_HEADER_TIMEOUT`](tachometer_support::limits::HTTP_HEADER_TIMEOUT).
+        /// [`HTTP_HEADER_TIMEOUT`](crate::limits::HTTP_HEADER_TIMEOUT).
         request_time(max: Duration) => config.limits.request_timeout;
         /// Sets how many distinct scrape responses (by format, content encoding and filter) are
         /// rendered at a time. Further scrapes wait.
         ///
-        /// Defaults to [`MAX_HTTP_RENDERS`](tachometer_support::limits::MAX_HTTP_RENDERS) and must
-        /// not exceed [`MAX_HTTP_PAGES`](tachometer_support::limits::MAX_HTTP_PAGES).
+        /// Defaults to [`MAX_HTTP_RENDERS`](crate::limits::MAX_HTTP_RENDERS) and must
+        /// not exceed [`MAX_HTTP_PAGES`](crate::limits::MAX_HTTP_PAGES).
         concurrent_renders(max: usize) => config.limits.renders;
     }
 

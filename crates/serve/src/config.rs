@@ -6,6 +6,10 @@ use crate::dispatch::{CustomEndpoints, Endpoint};
 use crate::events::EventLog;
 use crate::formats::Formats;
 use crate::health::HealthProvider;
+use crate::limits::{
+    HTTP_HEADER_TIMEOUT, HTTP_IDLE_TIMEOUT, MAX_HTTP_CONNECTIONS, MAX_HTTP_HEADER_BYTES,
+    MAX_HTTP_PAGES, MAX_HTTP_RENDERS,
+};
 use crate::metrics::PathLabel;
 use std::fmt;
 use std::ops::RangeInclusive;
@@ -13,10 +17,6 @@ use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::Error;
 use tachometer_engine::columns::{Filter, SumOver};
-use tachometer_support::limits::{
-    HTTP_HEADER_TIMEOUT, HTTP_IDLE_TIMEOUT, MAX_HTTP_CONNECTIONS, MAX_HTTP_HEADER_BYTES,
-    MAX_HTTP_PAGES, MAX_HTTP_RENDERS,
-};
 
 /// The settings that determine how requests are answered.
 #[derive(Clone, Debug, Default)]

@@ -38,6 +38,9 @@ mod streams;
 use crate::dashboard::DashboardStream;
 use crate::dispatch::{ApiCall, ApiError, Queue};
 use crate::events::{EventStream, HEARTBEAT};
+use crate::limits::{
+    HTTP_IDLE_TIMEOUT, HTTP_LEAVE_PATIENCE, HTTP_LINGER, HTTP_WRITE_TIMEOUT, MAX_HTTP_REQUESTS,
+};
 use crate::metrics::{CloseReason, Code};
 use crate::outbox::Outbox;
 use crate::reply::Reply;
@@ -47,9 +50,6 @@ use crate::transport::Stream;
 use std::io::ErrorKind;
 use std::sync::{Arc, Weak};
 use std::time::Instant;
-use tachometer_support::limits::{
-    HTTP_IDLE_TIMEOUT, HTTP_LEAVE_PATIENCE, HTTP_LINGER, HTTP_WRITE_TIMEOUT, MAX_HTTP_REQUESTS,
-};
 
 /// The maximum number of bytes to read at once.
 const READ_BYTES: usize = 8 << 10;

@@ -6,9 +6,9 @@
 //! may skip snapshots. That loses nothing, because no update depends on an earlier one.
 
 use crate::dispatch::ApiCall;
+use crate::limits::{HTTP_LIVE_BACKEND_GAP, HTTP_LIVE_GAP, HTTP_LIVE_PATIENCE};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use tachometer_support::limits::{HTTP_LIVE_BACKEND_GAP, HTTP_LIVE_GAP, HTTP_LIVE_PATIENCE};
 
 /// How often a dashboard is updated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

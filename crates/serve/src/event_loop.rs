@@ -14,6 +14,10 @@ use crate::connection::{Connection, Progress};
 use crate::dashboard::UpdateSchedule;
 use crate::dispatch::{ApiCall, Job, Pool, Queue, too_many_dashboards, too_many_queries};
 use crate::events::Subscriber;
+use crate::limits::{
+    HTTP_ACCEPT_PAUSE, HTTP_IDLE_TIMEOUT, HTTP_LIVE_TIME_LIMIT, HTTP_QUERY_GRACE,
+    MAX_HTTP_LIVE_STREAMS, MAX_HTTP_PAGES, MAX_HTTP_QUERIES, MAX_HTTP_REFUSALS,
+};
 use crate::metrics::CloseReason;
 use crate::request::Route;
 use crate::scrape::ScrapeKey;
@@ -28,10 +32,6 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 use tachometer_engine::resources::{CpuGuard, Work};
 use tachometer_engine::runtime::EngineHandle;
-use tachometer_support::limits::{
-    HTTP_ACCEPT_PAUSE, HTTP_IDLE_TIMEOUT, HTTP_LIVE_TIME_LIMIT, HTTP_QUERY_GRACE,
-    MAX_HTTP_LIVE_STREAMS, MAX_HTTP_PAGES, MAX_HTTP_QUERIES, MAX_HTTP_REFUSALS,
-};
 use tachometer_support::sort::sort;
 use tachometer_support::worker::Mailbox;
 

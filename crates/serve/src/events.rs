@@ -12,12 +12,12 @@
 //! the ring holds, the client receives a `missed` event. If the client was too slow, its connection
 //! is closed, and it receives a `missed` event when it reconnects with `Last-Event-ID`.
 
+use crate::limits::{
+    HTTP_EVENT_BATCH_BYTES, MAX_HTTP_EVENT_STREAMS, MAX_RULE_EVENT_BYTES, MAX_RULE_EVENTS,
+};
 use std::collections::VecDeque;
 use std::sync::{Arc, Weak};
 use tachometer_engine::runtime::unix_now;
-use tachometer_support::limits::{
-    HTTP_EVENT_BATCH_BYTES, MAX_HTTP_EVENT_STREAMS, MAX_RULE_EVENT_BYTES, MAX_RULE_EVENTS,
-};
 use tachometer_support::sync::Mutex;
 
 /// The first bytes of each stream, which make browsers reconnect after one second.

@@ -3,9 +3,9 @@
 //! Unlike `serde_json`, this writer stops at a size limit and formats numbers as Prometheus does.
 //! It also spares the `http` feature a dependency.
 
+use crate::limits::MAX_HTTP_ANSWER_BYTES;
 use std::fmt::Write as _;
 use std::time::Duration;
-use tachometer_support::limits::MAX_HTTP_ANSWER_BYTES;
 
 /// An output buffer for JSON.
 pub(super) struct Json {

@@ -45,6 +45,7 @@ mod events;
 mod formats;
 mod health;
 mod json;
+pub mod limits;
 mod metrics;
 mod negotiation;
 mod network;
@@ -131,7 +132,7 @@ impl fmt::Display for Address {
 ///
 /// The listener adds no cost to recording threads. For each scrape, the listener thread takes a
 /// snapshot (microseconds to milliseconds) and encodes it. Every resource that a client can consume
-/// is limited: see the `HTTP` constants in [`limits`](tachometer_support::limits). The listener
+/// is limited: see the `HTTP` constants in [`limits`]. The listener
 /// thread waits for gauge callbacks during a scrape, so a callback that blocks delays all clients
 /// until it times out. Later scrapes do not wait for that call again.
 ///

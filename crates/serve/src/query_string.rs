@@ -9,8 +9,8 @@
 //! Names and values are percent-decoded, and `+` is a space. Unknown parameters are errors, so that
 //! a typo does not silently return the wrong series.
 
+use crate::limits::MAX_HTTP_FILTERS;
 use std::collections::{BTreeMap, BTreeSet};
-use tachometer_support::limits::MAX_HTTP_FILTERS;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct ScrapeOptions {

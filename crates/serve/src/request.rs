@@ -4,11 +4,11 @@ use crate::assets::Asset;
 use crate::coding::Coding;
 use crate::config::Config;
 use crate::dispatch::ApiCall;
+use crate::limits::{MAX_HTTP_FORM_BYTES, MAX_HTTP_HEADERS};
 use crate::metrics::{Code, PathLabel};
 use crate::reply::Reply;
 use crate::scrape::{Delivery, ScrapeKey};
 use crate::{negotiation, query_string};
-use tachometer_support::limits::{MAX_HTTP_FORM_BYTES, MAX_HTTP_HEADERS};
 
 /// The properties of a request that determine how its response is sent and counted.
 #[derive(Clone, Copy)]

@@ -128,7 +128,7 @@ impl Responder {
     /// The query endpoints (`ListenerBuilder::query`) read the body as a form; other endpoints
     /// ignore it. Queries are evaluated on the calling thread and can block it until their timeout.
     /// The caller is responsible for limiting how much of the body it reads. A form larger than
-    /// [`MAX_HTTP_FORM_BYTES`](tachometer_support::limits::MAX_HTTP_FORM_BYTES) results in status
+    /// [`MAX_HTTP_FORM_BYTES`](crate::limits::MAX_HTTP_FORM_BYTES) results in status
     /// 413.
     pub fn respond_with<'a>(
         &self,

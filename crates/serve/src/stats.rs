@@ -5,6 +5,7 @@
 
 use crate::health::degradations_json;
 use crate::json::{Value, fields, list, map, object};
+use crate::limits::{HTTP_IDLE_TIMEOUT, HTTP_WRITE_TIMEOUT, MAX_HTTP_PAGES};
 use crate::service::Service;
 use std::sync::atomic::Ordering::Relaxed;
 use tachometer_engine::columns::{SnapshotExt as _, is_histogram};
@@ -13,7 +14,6 @@ use tachometer_engine::limits::{MAX_HISTOGRAMS, MAX_SCALARS};
 use tachometer_engine::resources::{CpuUsage, MemoryUsage, ShardUse};
 use tachometer_engine::runtime::EngineHandle;
 use tachometer_engine::{LabelEnum, Snapshot};
-use tachometer_support::limits::{HTTP_IDLE_TIMEOUT, HTTP_WRITE_TIMEOUT, MAX_HTTP_PAGES};
 use tachometer_support::sorted_map::SortedMap;
 
 /// Returns the body of `/stats`.

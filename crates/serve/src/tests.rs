@@ -3,6 +3,9 @@
 use crate::ListenerBuilder;
 use crate::coding::Coding;
 use crate::connection::{Connection, Progress};
+use crate::limits::{
+    HTTP_HEADER_TIMEOUT, HTTP_IDLE_TIMEOUT, HTTP_LINGER, HTTP_WRITE_TIMEOUT, MAX_HTTP_REQUESTS,
+};
 use crate::query_string::ScrapeOptions;
 use crate::request::Route;
 use crate::scrape::{Delivery, ScrapeBody, ScrapeKey, ScrapeRenderer, TimedSnapshot};
@@ -12,9 +15,6 @@ use std::io::{self, ErrorKind, Read, Write};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tachometer_engine::{Engine, ManualClock, Registry};
-use tachometer_support::limits::{
-    HTTP_HEADER_TIMEOUT, HTTP_IDLE_TIMEOUT, HTTP_LINGER, HTTP_WRITE_TIMEOUT, MAX_HTTP_REQUESTS,
-};
 
 /// An in-memory client, as the listener sees it. Reads return `input`, and writes block after
 /// `capacity` more bytes.
@@ -226,8 +226,8 @@ fn scrape_is_rendered_once_per_format_coding_and_snapshot() {
 #[test]
 #[cfg(all(feature = "history", feature = "rules"))]
 fn event_stream_sends_heartbeats_and_drops_a_stalled_client() {
+    use crate::limits::HTTP_EVENT_HEARTBEAT;
     use tachometer_alerting::rules::RuleManager;
-    use tachometer_support::limits::HTTP_EVENT_HEARTBEAT;
     let registry = Registry::new();
     let engine = Engine::builder().registry(&registry).manual(&ManualClock::at(SECOND));
     let engine = engine.start().unwrap();

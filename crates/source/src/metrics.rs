@@ -2,6 +2,7 @@
 
 use super::SourceError;
 use super::series::{LeftOutReason, LeftOutSeries};
+use crate::limits::{MAX_SOURCES, SOURCE_SERIES_IDLE};
 use std::sync::OnceLock;
 use std::time::Duration;
 use tachometer_engine::declare::Bundle;
@@ -10,7 +11,6 @@ use tachometer_engine::{
     Combine, Counter, Family, Gauge, Histogram, LabelEnum as _, Precision, Unit,
 };
 use tachometer_support::input::text::truncate;
-use tachometer_support::limits::{MAX_SOURCES, SOURCE_SERIES_IDLE};
 
 /// The series limit for a family with one series per source. The series of removed sources take a
 /// while to expire, so this leaves room for all sources to be replaced several times meanwhile.

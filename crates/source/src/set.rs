@@ -5,6 +5,7 @@
 use super::metrics;
 use super::polled::{CompletedPoll, PolledSource};
 use super::{KillSwitch, PollSettings, Polled, Receiver, Source, SourceError, SourceStatus};
+use crate::limits::{MAX_SOURCE_NAME_BYTES, MAX_SOURCES};
 use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, OnceLock};
@@ -14,7 +15,6 @@ use tachometer_engine::external::needs_scrape_times;
 use tachometer_engine::runtime::{EngineExt as _, EngineHandle, Subscriber, register_self_metrics};
 use tachometer_engine::{Engine, Error, Moment, Registry, Snapshot};
 use tachometer_net::caller::Caller;
-use tachometer_support::limits::{MAX_SOURCE_NAME_BYTES, MAX_SOURCES};
 use tachometer_support::sync::Mutex;
 
 /// A set of sources that are polled concurrently. See the [module documentation](super).
@@ -149,7 +149,7 @@ impl Sources {
     ///
     /// - the source's name is empty, too long or already in use;
     /// - a setting is invalid;
-    /// - the set already has [`MAX_SOURCES`](tachometer_support::limits::MAX_SOURCES) sources;
+    /// - the set already has [`MAX_SOURCES`](crate::limits::MAX_SOURCES) sources;
     /// - the operating system cannot start a thread.
     pub fn add(&self, source: impl Source + 'static, settings: PollSettings) -> Result<(), Error> {
         let shared = &self.shared;

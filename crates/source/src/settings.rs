@@ -1,12 +1,12 @@
 //! Polling settings and limits.
 
-use std::time::Duration;
-use tachometer_engine::naming::checked_labels;
-use tachometer_engine::{Error, Kind};
-use tachometer_support::limits::{
+use crate::limits::{
     DEFAULT_SOURCE_BYTES, DEFAULT_SOURCE_INTERVAL, DEFAULT_SOURCE_SERIES,
     DEFAULT_SOURCE_TIME_LIMIT, MAX_SOURCE_TIME, MIN_SOURCE_TIME, SOURCE_STALE_INTERVALS,
 };
+use std::time::Duration;
+use tachometer_engine::naming::checked_labels;
+use tachometer_engine::{Error, Kind};
 
 /// The limits that apply to one poll.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,7 +57,7 @@ impl Default for PollSettings {
 }
 
 impl PollSettings {
-    /// Creates settings with the default [limits](tachometer_support::limits).
+    /// Creates settings with the default [limits](crate::limits).
     pub fn new() -> PollSettings {
         PollSettings {
             interval: DEFAULT_SOURCE_INTERVAL,

@@ -4,10 +4,10 @@
 #![warn(missing_docs)]
 
 pub mod changes;
+pub mod defaults;
 mod future;
 pub mod input;
 pub mod late;
-pub mod limits;
 pub mod own_requests;
 pub mod sort;
 pub mod sorted_map;

@@ -2,11 +2,11 @@
 
 use super::Recorded;
 use super::waiting::Waited;
+use crate::limits::TEST_CUT_TIMEOUT;
 use std::fmt::Debug;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 use tachometer_engine::{Engine, ManualClock, Registry, Snapshot};
-use tachometer_support::limits::TEST_CUT_TIMEOUT;
 use tachometer_support::sync::Mutex;
 
 /// How long [`Collector::wait_until`] sleeps between snapshots.

@@ -1,9 +1,9 @@
 //! Describes the changes between two snapshots, for assertion messages.
 
+use crate::limits::MAX_TEST_LINES;
 use std::fmt;
 use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::{HistogramSnapshot, SeriesView, Snapshot, Value};
-use tachometer_support::limits::MAX_TEST_LINES;
 
 /// The change of one series between two snapshots.
 pub(super) struct SeriesChange {

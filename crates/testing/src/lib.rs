@@ -40,6 +40,9 @@ pub mod artifact;
 mod collector;
 mod diff;
 mod histogram;
+// Applications find these in `tachometer::limits`.
+#[doc(hidden)]
+pub mod limits;
 mod load;
 mod memory;
 mod network;

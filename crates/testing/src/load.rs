@@ -6,10 +6,10 @@
 
 use super::invalid;
 use super::random::{Random, exp};
+use crate::limits::{MAX_LOAD_RATE, MIN_LOAD_RATE};
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::Error;
-use tachometer_support::limits::{MAX_LOAD_RATE, MIN_LOAD_RATE};
 
 /// A distribution of values, such as durations in nanoseconds, sizes in bytes or item counts.
 ///

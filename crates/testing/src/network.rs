@@ -7,10 +7,10 @@
 use super::invalid;
 use super::load::Values;
 use super::random::Random;
+use crate::limits::{MAX_NETWORK_NODES, MAX_NETWORK_PARTITIONS};
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::Error;
-use tachometer_support::limits::{MAX_NETWORK_NODES, MAX_NETWORK_PARTITIONS};
 
 /// Simulated network conditions between nodes numbered 0 to n − 1. Clones share the conditions.
 ///

@@ -1,9 +1,9 @@
 //! Waits, with a timeout, until recorded values meet a condition.
 
+use crate::limits::MAX_WAITED_VALUES;
 use std::fmt::{self, Debug};
 use std::time::{Duration, Instant};
 use tachometer_engine::{Engine, Snapshot};
-use tachometer_support::limits::MAX_WAITED_VALUES;
 
 /// Waits until the value that `read` extracts from the engine's snapshots satisfies `is_met`, and
 /// returns that value.

@@ -8,6 +8,7 @@ use super::rollup::RuleSummary;
 use super::{METRICS, OTHER};
 use crate::causes::{RowAlert, rows};
 use crate::clusters::Clusters;
+use crate::health::limits::{MAX_HEALTH_COMPONENTS, MAX_HEALTH_ISSUES, MAX_HEALTH_NAME_BYTES};
 use crate::rules::{Alert, AlertState, Group, GroupState, Rule, Rules};
 use std::cell::LazyCell;
 use std::cmp::Reverse;
@@ -17,7 +18,6 @@ use tachometer_catalogue::served;
 use tachometer_diagnosis::{Diagnosis, Naming};
 use tachometer_engine::limits::MAX_LABELS;
 use tachometer_query::syntax::Inspect;
-use tachometer_support::limits::{MAX_HEALTH_COMPONENTS, MAX_HEALTH_ISSUES, MAX_HEALTH_NAME_BYTES};
 use tachometer_support::sort;
 use tachometer_support::sorted_map::SortedMap;
 

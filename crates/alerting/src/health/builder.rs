@@ -5,6 +5,9 @@ use super::metrics::HealthMetrics;
 use super::report::HealthState;
 use super::rollup::RollUp;
 use super::{Health, METRICS, OTHER, Shared};
+use crate::health::limits::{
+    MAX_HEALTH_CHECKS, MAX_HEALTH_COMPONENTS, MAX_HEALTH_NAME_BYTES, MIN_HEALTH_INTERVAL,
+};
 use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,9 +15,6 @@ use tachometer_engine::adapter::add_weak_collector;
 use tachometer_engine::runtime::EngineExt as _;
 use tachometer_engine::{Engine, Error};
 use tachometer_net::caller::Caller;
-use tachometer_support::limits::{
-    MAX_HEALTH_CHECKS, MAX_HEALTH_COMPONENTS, MAX_HEALTH_NAME_BYTES, MIN_HEALTH_INTERVAL,
-};
 use tachometer_support::sort;
 use tachometer_support::sync::Mutex;
 

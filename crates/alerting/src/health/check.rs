@@ -40,7 +40,7 @@ impl CheckOutcome {
     /// Reports that the component needs attention, for the reason `what`.
     ///
     /// In this and the other constructors, the text is truncated at
-    /// [`MAX_HEALTH_TEXT_BYTES`](tachometer_support::limits::MAX_HEALTH_TEXT_BYTES).
+    /// [`MAX_HEALTH_TEXT_BYTES`](crate::health::limits::MAX_HEALTH_TEXT_BYTES).
     pub fn warning(what: impl AsRef<str>) -> CheckOutcome {
         CheckOutcome::new(HealthState::Warning, what.as_ref())
     }

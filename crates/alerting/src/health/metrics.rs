@@ -3,13 +3,13 @@
 
 use super::check::Check;
 use super::rollup::PreparedReport;
+use crate::health::limits::{HEALTH_SERIES_IDLE, MAX_HEALTH_COMPONENTS};
 use std::collections::HashMap;
 use tachometer_engine::declare::Bundle;
 use tachometer_engine::runtime::{in_scope, register_self_metrics};
 use tachometer_engine::{
     Combine, Counter, EnumFamily, Error, Family, Gauge, Histogram, Registry, Unit,
 };
-use tachometer_support::limits::{HEALTH_SERIES_IDLE, MAX_HEALTH_COMPONENTS};
 use tachometer_support::sync::Mutex;
 
 tachometer_engine::labels! {

@@ -11,6 +11,7 @@ mod alerts;
 mod builder;
 mod check;
 mod engine_state;
+pub mod limits;
 mod metrics;
 pub mod probe;
 mod report;

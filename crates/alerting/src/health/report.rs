@@ -2,6 +2,7 @@
 //! their JSON form.
 
 use super::check::unix_ms;
+use crate::health::limits::MAX_HEALTH_TEXT_BYTES;
 use serde::ser::SerializeStruct as _;
 use serde::{Serialize, Serializer};
 use std::collections::BTreeMap;
@@ -9,7 +10,6 @@ use std::fmt;
 use std::time::Duration;
 use tachometer_engine::diagnostics::Degradation;
 use tachometer_support::input::text::truncate;
-use tachometer_support::limits::MAX_HEALTH_TEXT_BYTES;
 
 /// The health state of a component. States are ordered by severity, so the worst compares greatest.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
@@ -122,7 +122,7 @@ pub struct DiagnosisReport {
     /// One sentence with the node, the cause and the evidence.
     pub text: String,
     /// The consensus groups that its alerts name, such as `orders/7` or `topic=orders, partition=7`.
-    /// It has at most [`MAX_HEALTH_ISSUES`](tachometer_support::limits::MAX_HEALTH_ISSUES) entries,
+    /// It has at most [`MAX_HEALTH_ISSUES`](crate::health::limits::MAX_HEALTH_ISSUES) entries,
     /// and is omitted from the JSON if it is empty.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub groups: Vec<String>,
@@ -202,7 +202,7 @@ pub struct ComponentReport {
     /// `since`, in seconds.
     pub since_ms: i64,
     /// The current issues, worst first and then oldest first. Like the other lists of issues, it
-    /// has at most [`MAX_HEALTH_ISSUES`](tachometer_support::limits::MAX_HEALTH_ISSUES) entries.
+    /// has at most [`MAX_HEALTH_ISSUES`](crate::health::limits::MAX_HEALTH_ISSUES) entries.
     pub issues: Vec<Issue>,
     /// The number of issues omitted from `issues`.
     pub issues_left_out: usize,
@@ -297,7 +297,7 @@ impl HealthReport {
 }
 
 /// A problem with a component. Strings are truncated at
-/// [`MAX_HEALTH_TEXT_BYTES`](tachometer_support::limits::MAX_HEALTH_TEXT_BYTES).
+/// [`MAX_HEALTH_TEXT_BYTES`](crate::health::limits::MAX_HEALTH_TEXT_BYTES).
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Issue {

@@ -10,12 +10,12 @@ use super::engine_state::{EngineState, is_late};
 use super::report::{
     ComponentReport, DegradationReport, DiagnosisReport, HealthState, Issue, RulesReport,
 };
+use crate::health::limits::MAX_HEALTH_ISSUES;
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tachometer_engine::diagnostics::Degradation;
-use tachometer_support::limits::MAX_HEALTH_ISSUES;
 use tachometer_support::sort;
 use tachometer_support::sorted_map::SortedMap;
 

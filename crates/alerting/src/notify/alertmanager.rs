@@ -4,6 +4,7 @@ use super::client::post;
 use super::endpoint::Deliver;
 use super::notification::Notification;
 use super::settings::DeliverySettings;
+use crate::notify::limits::DEFAULT_NOTIFY_RESEND_DELAY;
 use serde::Serializer;
 use std::borrow::Borrow;
 use std::time::Duration;
@@ -13,7 +14,6 @@ use tachometer_net::settings::Settings;
 use tachometer_net::url::Url;
 use tachometer_query::Labels;
 use tachometer_query::calendar::rfc3339_millis;
-use tachometer_support::limits::DEFAULT_NOTIFY_RESEND_DELAY;
 
 /// A handler that sends alerts to Alertmanager (API v2), which groups, inhibits, routes and repeats
 /// notifications.

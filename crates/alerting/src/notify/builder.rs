@@ -9,6 +9,7 @@ use super::metrics;
 use super::queue::Queue;
 use super::settings::{DeliverySettings, check_duration};
 use super::webhook::{self, Webhook};
+use crate::notify::limits::{DEFAULT_NOTIFY_FLUSH_LIMIT, MAX_NOTIFY_ENDPOINTS};
 use crate::rules::duration_to_ms;
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,7 +21,6 @@ use tachometer_net::identity::add_instance;
 use tachometer_net::settings::{check_names, with_endpoint_name};
 use tachometer_net::url::Url;
 use tachometer_query::Labels;
-use tachometer_support::limits::{DEFAULT_NOTIFY_FLUSH_LIMIT, MAX_NOTIFY_ENDPOINTS};
 use tachometer_support::sync::Mutex;
 
 /// A destination for alerts: an [`Alertmanager`], a [`Webhook`], a [`Log`] or a [`Callback`].

@@ -3,11 +3,11 @@
 use super::endpoint::Deliver;
 use super::notification::{Notice, Notification};
 use super::settings::DeliverySettings;
+use crate::notify::limits::DEFAULT_NOTIFY_TIME_LIMIT;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use tachometer_engine::diagnostics::Part;
 use tachometer_engine::runtime::EngineHandle;
 use tachometer_net::delivery::Outcome;
-use tachometer_support::limits::DEFAULT_NOTIFY_TIME_LIMIT;
 
 /// A handler that calls a function for each alert that fires or resolves.
 ///
@@ -17,7 +17,7 @@ use tachometer_support::limits::DEFAULT_NOTIFY_TIME_LIMIT;
 ///
 /// A call cannot be interrupted. [`Notifier::shutdown`](super::Notifier::shutdown) stops waiting
 /// for it when the timeout expires. A call that lasts longer than
-/// [`DEFAULT_NOTIFY_TIME_LIMIT`](tachometer_support::limits::DEFAULT_NOTIFY_TIME_LIMIT) is logged
+/// [`DEFAULT_NOTIFY_TIME_LIMIT`](crate::notify::limits::DEFAULT_NOTIFY_TIME_LIMIT) is logged
 /// and marks monitoring as degraded, because later alerts wait for the call to return.
 ///
 /// ```

@@ -6,6 +6,7 @@ use super::queue::Queue;
 use super::settings::DeliverySettings;
 use super::tracker::DueNotifications;
 use super::{log, webhook};
+use crate::notify::limits::MAX_NOTIFY_RETRY_AFTER;
 use crate::rules::AlertState;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -13,7 +14,6 @@ use std::time::Duration;
 use tachometer_engine::Error;
 use tachometer_engine::runtime::spawn_error;
 use tachometer_net::delivery::{self, Backoff, Delivery, Outcome, Reason};
-use tachometer_support::limits::MAX_NOTIFY_RETRY_AFTER;
 use tachometer_support::worker::{Mailbox, Worker};
 
 /// Makes one attempt to deliver notifications. The attempt should end within the given timeout.

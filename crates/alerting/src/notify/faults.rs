@@ -14,6 +14,7 @@ mod harm;
 pub(super) use fault::Fault;
 
 use super::notification::{Headline, ReportedAlert};
+use crate::notify::limits::MAX_WEBHOOK_ALERTS;
 use crate::rules::incidents::GroupName;
 use crate::rules::{Alert, Rules};
 use episode::{Episode, LAPSE_MS, Situation};
@@ -22,7 +23,6 @@ use std::sync::Arc;
 use tachometer_catalogue::meaning::{Role, is_about_safety, role};
 use tachometer_diagnosis::Diagnosis;
 use tachometer_query::Labels;
-use tachometer_support::limits::MAX_WEBHOOK_ALERTS;
 use tachometer_support::sort;
 use tachometer_support::sorted_map::SortedMap;
 

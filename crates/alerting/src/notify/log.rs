@@ -2,6 +2,7 @@
 
 use super::notification::{Notice, Notification};
 use super::settings::DeliverySettings;
+use crate::notify::limits::MAX_NOTIFY_LINE_BYTES;
 use crate::rules::AlertState;
 use std::collections::HashMap;
 use std::fmt::Write as _;
@@ -12,7 +13,6 @@ use tachometer_engine::diagnostics::{escape, needs_escape};
 use tachometer_net::delivery::{Outcome, Reason};
 use tachometer_query::calendar::rfc3339_millis;
 use tachometer_query::number::number_text;
-use tachometer_support::limits::MAX_NOTIFY_LINE_BYTES;
 
 /// The most alerts of one rule and one cause that get a line each, if they change together.
 const MAX_SIMILAR_LINES: usize = 8;

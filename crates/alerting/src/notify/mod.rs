@@ -10,6 +10,7 @@ mod callback;
 mod client;
 mod endpoint;
 mod faults;
+pub mod limits;
 mod log;
 mod metrics;
 mod notification;

@@ -14,10 +14,10 @@
 use super::metrics::{DropReason, Reporter};
 use super::notification::{AlertKey, Notification};
 use super::status::HandlerStatus;
+use crate::notify::limits::MAX_NOTIFY_BATCH;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use tachometer_net::delivery::{self, Outcome, Reason, Status};
 use tachometer_query::Labels;
-use tachometer_support::limits::MAX_NOTIFY_BATCH;
 
 #[derive(Debug)]
 pub(super) struct Queue {

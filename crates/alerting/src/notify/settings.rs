@@ -1,12 +1,12 @@
 //! Delivery settings that handlers share: queue capacity, timeout and retry backoff.
 
 use super::{Alertmanager, Callback, Log, Webhook};
-use std::time::Duration;
-use tachometer_engine::Error;
-use tachometer_support::limits::{
+use crate::notify::limits::{
     DEFAULT_NOTIFY_QUEUE, DEFAULT_NOTIFY_RETRY_FIRST, DEFAULT_NOTIFY_RETRY_LONGEST,
     DEFAULT_NOTIFY_TIME_LIMIT, MAX_NOTIFY_QUEUE, MIN_NOTIFY_TIME,
 };
+use std::time::Duration;
+use tachometer_engine::Error;
 
 #[derive(Clone, Debug)]
 pub(super) struct DeliverySettings {
@@ -67,7 +67,7 @@ macro_rules! queue_setters {
     ($($handler:ident),*) => {$(
         impl $handler {
             /// Sets the queue's capacity in alerts. The default is
-            /// [`DEFAULT_NOTIFY_QUEUE`](tachometer_support::limits::DEFAULT_NOTIFY_QUEUE).
+            /// [`DEFAULT_NOTIFY_QUEUE`](crate::notify::limits::DEFAULT_NOTIFY_QUEUE).
             ///
             /// When the queue is full, the oldest notifications that report only resolved alerts
             /// are dropped first, then the oldest of the rest. Dropped notifications are counted.

@@ -7,6 +7,7 @@ use super::notification::{
     GroupChange, GroupMessage, Notification, ReportedAlert, starts_ms, with_external_labels,
 };
 use super::settings::DeliverySettings;
+use crate::notify::limits::MAX_WEBHOOK_ALERTS;
 use serde::Serialize;
 use std::sync::Arc;
 use tachometer_net::client::Client;
@@ -15,7 +16,6 @@ use tachometer_net::settings::Settings;
 use tachometer_query::Labels;
 use tachometer_query::calendar::rfc3339_millis;
 use tachometer_support::input::text::{fingerprint, truncate};
-use tachometer_support::limits::MAX_WEBHOOK_ALERTS;
 use tachometer_support::sorted_map::SortedMap;
 
 /// A handler that POSTs JSON in version 4 of Alertmanager's webhook format, so existing receivers

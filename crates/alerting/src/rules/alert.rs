@@ -16,10 +16,10 @@
 
 use super::evaluate::duration_to_ms;
 use super::file::Rule;
+use crate::rules::limits::{MAX_RULE_ALERTS, RESOLVED_RETENTION};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, HashMap};
 use tachometer_query::{InstantSample, Labels};
-use tachometer_support::limits::{MAX_RULE_ALERTS, RESOLVED_RETENTION};
 use tachometer_support::sort;
 
 /// The state of an alert.

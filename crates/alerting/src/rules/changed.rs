@@ -6,10 +6,10 @@ use super::file::Rule;
 use super::max_age::max_age_ms;
 use super::presence::reads_any;
 use super::replace::rules_of;
+use crate::rules::limits::RULE_OUTAGE_TOLERANCE;
 use std::collections::HashSet;
 use std::time::Duration;
 use tachometer_query::{Labels, Query};
-use tachometer_support::limits::RULE_OUTAGE_TOLERANCE;
 use tachometer_support::sorted_map::SortedMap;
 
 /// The output of recording rules, by the number of milliseconds until it is complete.

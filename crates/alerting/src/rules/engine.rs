@@ -18,13 +18,13 @@ use super::silence::{Silence, Silences};
 use super::text_budget::TextBudget;
 use super::tracked_source::TrackedSource;
 use super::windows::{self, Uptime, WindowCheck};
+use crate::rules::limits::DEFAULT_RECORDED_RETENTION;
 use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::WeakRegistry;
 use tachometer_query::bound::{Bind, BindingBudget, Inputs, Reading};
 use tachometer_query::{Labels, QueryError, STALE, Sample, Settings, Source};
-use tachometer_support::limits::DEFAULT_RECORDED_RETENTION;
 
 const AWAITS_INPUT: &str =
     "this rule reads the result of a recording rule whose samples cannot be read yet";
@@ -451,7 +451,7 @@ impl Rules {
     /// rules.
     ///
     /// A sample is dropped if its series would exceed
-    /// [`MAX_RECORDED_SERIES`](tachometer_support::limits::MAX_RECORDED_SERIES) or the memory
+    /// [`MAX_RECORDED_SERIES`](crate::rules::limits::MAX_RECORDED_SERIES) or the memory
     /// limit, or if it is not newer than the last sample of its series. The latter happens when the
     /// clock goes backwards or two rules record the same series.
     pub fn dropped(&self) -> u64 {
@@ -463,7 +463,7 @@ impl Rules {
     /// # Errors
     ///
     /// Returns an error if the silence does not end after it starts, if it would match every alert,
-    /// or if there are already [`MAX_SILENCES`](tachometer_support::limits::MAX_SILENCES) silences.
+    /// or if there are already [`MAX_SILENCES`](crate::rules::limits::MAX_SILENCES) silences.
     pub fn silence(&mut self, silence: Silence, now_ms: i64) -> Result<u64, QueryError> {
         self.silences.add(silence, now_ms)
     }

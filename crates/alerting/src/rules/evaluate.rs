@@ -10,6 +10,7 @@ use super::rule_state::RuleState;
 use super::template::{Template, TemplateInputs};
 use super::text_budget::TextAllowance;
 use super::windows::{Interruption, WindowCheck};
+use crate::rules::limits::MAX_RULE_ALERTS;
 use std::collections::HashSet;
 use std::time::Duration;
 use tachometer_query::bound::{BindingBudget, Inputs, Laziness, Outcome};
@@ -17,7 +18,6 @@ use tachometer_query::{
     Answer, InstantSample, Labels, METRIC_NAME, MatchOp, Matcher, Query, QueryError, Sample,
     SharedLabel, Source, clone_labels,
 };
-use tachometer_support::limits::MAX_RULE_ALERTS;
 
 /// The name of the series for pending and firing alerts.
 pub(crate) const ALERTS: &str = "ALERTS";

@@ -8,6 +8,7 @@
 
 use super::engine::Rules;
 use super::evaluate::{ALERTS, ALERTS_FOR_STATE, duration_to_ms};
+use crate::rules::limits::RULE_METRICS_PERIOD;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use tachometer_engine::WeakRegistry;
@@ -15,7 +16,6 @@ use tachometer_engine::naming::registered_names;
 use tachometer_query::spelling::nearest;
 use tachometer_query::syntax::{Inspect, Node, Op};
 use tachometer_query::{METRIC_NAME, MatchOp, Matcher, Source};
-use tachometer_support::limits::RULE_METRICS_PERIOD;
 
 /// The result of checking that one rule's metrics exist.
 #[derive(Clone, Debug, Default)]

@@ -1,8 +1,8 @@
 //! Silences, which suppress notifications for matching alerts for a period of time.
 
 use super::alert::Alert;
+use crate::rules::limits::MAX_SILENCES;
 use tachometer_query::{Labels, Matcher, QueryError};
-use tachometer_support::limits::MAX_SILENCES;
 
 /// Silences the alerts whose labels satisfy all matchers, for a period of time.
 ///

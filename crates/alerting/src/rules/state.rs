@@ -7,10 +7,11 @@ use super::evaluate::duration_to_ms;
 use super::handover::alert_rules_by_name;
 use super::orphans::{Origin, Orphan, Orphans, may_select, shared_label_count};
 use super::silence::Silence;
+use crate::rules::limits::RULE_OUTAGE_TOLERANCE;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use tachometer_query::{Labels, MatchOp, Matcher};
-use tachometer_support::limits::{HISTORY_GAP, RULE_OUTAGE_TOLERANCE};
+use tachometer_support::defaults::HISTORY_GAP;
 use tachometer_support::sort;
 use tachometer_support::sorted_map::SortedMap;
 

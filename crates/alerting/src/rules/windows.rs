@@ -22,13 +22,13 @@ use super::evaluate::duration_to_ms;
 use super::own_series::OwnSeries;
 use super::presence::latest_times;
 use super::rule_state::RuleState;
+use crate::rules::limits::RULE_OUTAGE_TOLERANCE;
 use bias::{Branch, Window};
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashSet};
 use tachometer_query::{
     Answer, Content, Labels, Matcher, Series, Settings, Source, interval, is_stale,
 };
-use tachometer_support::limits::RULE_OUTAGE_TOLERANCE;
 use tachometer_support::sort;
 
 /// A window that is longer than [`RULE_OUTAGE_TOLERANCE`] may lack this fraction of its samples.

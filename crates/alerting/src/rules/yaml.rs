@@ -5,10 +5,10 @@
 //! An alias (`*name`) shares the value of its anchor (`&name`) instead of copying it, but counts
 //! towards the size limits as if it were a copy.
 
+use crate::rules::limits::{MAX_RULE_FILE_BYTES, MAX_RULE_FILE_DEPTH, MAX_RULE_FILE_NODES};
 use saphyr_parser::{Event, Marker, Parser, ScalarStyle};
 use std::collections::HashMap;
 use std::rc::Rc;
-use tachometer_support::limits::{MAX_RULE_FILE_BYTES, MAX_RULE_FILE_DEPTH, MAX_RULE_FILE_NODES};
 
 use super::limits::MAX_RULE_FILE_EXPANDED_BYTES;
 

@@ -7,11 +7,11 @@ use crate::column::{ALLOCATION_OVERHEAD, ARC_OVERHEAD, Base, Origin, Run, Runs, 
 use crate::encoding::dense::{self, DenseReader};
 use crate::encoding::frames::{self, FrameList};
 use crate::encoding::{numbers, plain};
+use crate::limits::HISTORY_BLOCK_ROWS;
 use std::ops::Range;
 use std::sync::Arc;
 use tachometer_engine::Precision;
 use tachometer_engine::columns::BucketDelta;
-use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 
 /// The fixed cost of compressing a histogram's column, in units of work. One unit is the time that
 /// it takes to compress one byte of scalars.

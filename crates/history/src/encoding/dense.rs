@@ -25,13 +25,13 @@ use crate::encoding::dense::range::{Coder, NumberModel, Probability, RangeReader
 use crate::encoding::dense::sub_block::SubBlock;
 use crate::encoding::plain;
 use crate::float_histogram::max_bucket_count;
+use crate::limits::HISTORY_BLOCK_ROWS;
 use bucket_array::BucketArray;
 pub(crate) use compressor::{Compressor, ROW_WORK};
 use model::TotalsModel;
 use std::ops::Range;
 use tachometer_engine::Precision;
 use tachometer_engine::columns::{BucketDelta, bucket_count_of, bucket_range};
-use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 
 /// The number of buckets in a group.
 pub(crate) const GROUP_BUCKETS: usize = 16;

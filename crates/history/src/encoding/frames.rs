@@ -6,9 +6,8 @@
 
 use crate::column::allocated;
 use crate::encoding::numbers;
-use crate::limits::MAX_STAGED_ROWS;
+use crate::limits::{HISTORY_BLOCK_ROWS, MAX_STAGED_ROWS};
 use tachometer_engine::columns::prefetch;
-use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 
 /// The size of a frame's header, which has its number of values and its length in bytes.
 const HEADER_BYTES: usize = 4;

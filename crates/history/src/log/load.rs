@@ -4,6 +4,7 @@ use super::Damage;
 use super::decode::{Decoder, Row};
 use super::format::{HEADER_BYTES, Header, HeaderError};
 use super::replay::Replay;
+use crate::limits::{MAX_HISTORY_DAMAGE, MAX_HISTORY_RECORD_BYTES};
 use crate::store::Store;
 use std::cmp::Reverse;
 use std::fs::File;
@@ -11,7 +12,6 @@ use std::io::{self, BufReader, Read};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tachometer_records::{Checksum, StopReason};
-use tachometer_support::limits::{MAX_HISTORY_DAMAGE, MAX_HISTORY_RECORD_BYTES};
 use tachometer_support::sort;
 
 /// The outcome of loading a directory.

@@ -43,7 +43,10 @@ pub(super) use read_only::{load_read_only, load_segments};
 pub(super) use thread::{LogSettings, LogThread};
 
 use crate::column::Origin;
-use crate::limits::{MAX_SEGMENT_BYTES, MIN_SEGMENT_BYTES, SEGMENTS_PER_LOG};
+use crate::limits::{
+    HISTORY_SPAN_SEGMENTS, MAX_HISTORY_RECORD_BYTES, MAX_SEGMENT_BYTES, MIN_SEGMENT_BYTES,
+    SEGMENTS_PER_LOG,
+};
 use crate::store::Store;
 use crate::store::compaction::Renumbering;
 use crate::store::sink::{RowSink, Value};
@@ -53,7 +56,6 @@ use queue::QueuedRow;
 use std::sync::Arc;
 use tachometer_engine::SlowOperation;
 use tachometer_records::HEADER_BYTES;
-use tachometer_support::limits::{HISTORY_SPAN_SEGMENTS, MAX_HISTORY_RECORD_BYTES};
 
 /// The aggregator's side of a log that is open for writing.
 #[derive(Debug)]

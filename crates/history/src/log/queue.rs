@@ -4,12 +4,10 @@
 //! A row holds only the changes since the previous row, so after a lost row its tier must start a
 //! new segment file.
 
+use crate::limits::{HISTORY_LOG_RETRY, MAX_HISTORY_QUEUE_BYTES, MAX_HISTORY_QUEUE_ROWS};
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 use tachometer_engine::resources::{Claim, MemoryPart};
-use tachometer_support::limits::{
-    HISTORY_LOG_RETRY, MAX_HISTORY_QUEUE_BYTES, MAX_HISTORY_QUEUE_ROWS,
-};
 use tachometer_support::sync::{Condvar, Mutex, MutexGuard};
 
 /// A queued row.

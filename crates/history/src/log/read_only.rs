@@ -7,6 +7,7 @@
 use super::directory::invalid_directory;
 use super::format::{self, HeaderError};
 use super::load::{LoadReport, SegmentReader, replay};
+use crate::limits::{DEFAULT_HISTORY_TIERS, MAX_HISTORY_TIERS};
 use crate::store::Store;
 use crate::store::loading::Loader;
 use crate::store::timeline::millis;
@@ -17,7 +18,6 @@ use std::path::Path;
 use std::time::Instant;
 use tachometer_engine::Error;
 use tachometer_records::StopReason;
-use tachometer_support::limits::{DEFAULT_HISTORY_TIERS, MAX_HISTORY_TIERS};
 use tachometer_support::sort;
 
 fn io_error(path: &Path, error: &io::Error) -> Error {

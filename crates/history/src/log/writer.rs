@@ -4,12 +4,12 @@
 use super::LogSettings;
 use super::format::{self, HEADER_BYTES, Header};
 use super::queue::{LogStats, QueuedRow};
+use crate::limits::HISTORY_LOG_SYNC;
 use std::collections::VecDeque;
 use std::io;
 use std::path::PathBuf;
 use std::time::Instant;
 use tachometer_records::{Checksum, LockedFile, LogFile, seal};
-use tachometer_support::limits::HISTORY_LOG_SYNC;
 
 /// The maximum number of buffers that are kept for reuse.
 const MAX_SPARE_BUFFERS: usize = 4;

@@ -7,7 +7,7 @@ use crate::column::chunk::Chunk;
 use crate::column::head::Head;
 use crate::column::{ALLOCATION_OVERHEAD, Base, Origin, histogram_bytes};
 use crate::float_histogram;
-use crate::limits::{BASE_COMPRESSION_ROWS, MAX_STAGED_ROWS};
+use crate::limits::{BASE_COMPRESSION_ROWS, HISTORY_BLOCK_ROWS, MAX_STAGED_ROWS};
 use crate::store::constant::RowSet;
 use crate::store::staged::State;
 use crate::store::storage::ValueType;
@@ -15,7 +15,6 @@ use crate::store::tier::{BlockRows, RowPosition, Tier};
 use std::sync::Arc;
 use tachometer_engine::HistogramSnapshot;
 use tachometer_engine::columns::{BucketDelta, BucketDeltas};
-use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 
 /// The columns of one series. Change them only through [`Tier::edit_columns`], which keeps the
 /// memory accounting current.

@@ -6,13 +6,13 @@
 //! as in [`Vec::swap_remove`]. The writer finds their numbers with a table in the same order.
 
 use crate::column::Origin;
+use crate::limits::HISTORY_GAP;
 use crate::store::compaction::Renumbering;
 use crate::store::policy::RECORDED;
 use crate::store::series::Key;
 use crate::store::timeline::millis;
 use crate::store::{REFUSED, Store};
 use tachometer_engine::Moment;
-use tachometer_support::limits::HISTORY_GAP;
 
 #[derive(Debug, Default)]
 pub(super) struct Recordings {

@@ -5,14 +5,13 @@
 
 use crate::column::ALLOCATION_OVERHEAD;
 use crate::encoding::numbers;
-use crate::limits::{MAX_STAGED_ROWS, MIN_DEFERRAL_SNAPSHOTS};
+use crate::limits::{HISTORY_BLOCK_ROWS, MAX_STAGED_ROWS, MIN_DEFERRAL_SNAPSHOTS};
 use crate::store::slowest::Slowest;
 use crate::store::staged::{IdSet, Staged};
 use crate::store::storage::TierStorage;
 use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::Arc;
-use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 
 /// The minimum number of rows in a block that closes early. A block closes early once it takes an
 /// eighth of the memory limit, because memory is freed by dropping closed blocks.

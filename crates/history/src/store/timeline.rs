@@ -13,9 +13,9 @@
 //! machine or a clock jump. However long a gap is, it adds only one step of the coarsest tier to
 //! the age of rows, so Friday's rows survive a weekend of suspension.
 
+use crate::limits::HISTORY_GAP;
 use std::time::Duration;
 use tachometer_engine::Moment;
-use tachometer_support::limits::HISTORY_GAP;
 
 /// Stored times are shifted for readers only if they are ahead of the engine's time by more than
 /// this many milliseconds.

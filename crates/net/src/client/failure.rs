@@ -1,9 +1,9 @@
 //! Why a request got no response. Messages contain no path, query or header, which may be secret.
 
+use crate::limits::MAX_NOTIFY_MESSAGE_BYTES;
 use std::fmt;
 use std::io::{self, ErrorKind};
 use tachometer_support::input::text::truncate;
-use tachometer_support::limits::MAX_NOTIFY_MESSAGE_BYTES;
 
 /// Why a request got no response.
 #[derive(Clone, Debug)]

@@ -21,6 +21,7 @@ pub use http::Method;
 pub use resolve::Lookup;
 pub use socket::{Deadline, Socket};
 
+use crate::limits::{BACKEND_IDLE_TIMEOUT, MAX_PUSH_RESPONSE_BYTES, MAX_PUSH_RESPONSE_HEAD_BYTES};
 use crate::secret::Redactor;
 use crate::settings::{Header, Settings};
 use crate::url::Url;
@@ -31,9 +32,6 @@ use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::Error;
 use tachometer_support::input::read_at_most;
-use tachometer_support::limits::{
-    BACKEND_IDLE_TIMEOUT, MAX_PUSH_RESPONSE_BYTES, MAX_PUSH_RESPONSE_HEAD_BYTES,
-};
 use transport::{NoResolver, Route};
 use ureq::{Agent, Body};
 

@@ -2,6 +2,7 @@
 
 use super::socket::Socket;
 use super::{Failure, FailureKind};
+use crate::limits::{MAX_PUSH_RESPONSE_HEAD_BYTES, MAX_PUSH_RESPONSE_HEADERS};
 use crate::secret::{Secret, encode_basic_credentials};
 use crate::url::{Authority, Url};
 use ipnet::IpNet;
@@ -10,7 +11,6 @@ use std::io::{Read as _, Write as _};
 use std::net::IpAddr;
 use tachometer_engine::Error;
 use tachometer_engine::diagnostics::{Level, log_message};
-use tachometer_support::limits::{MAX_PUSH_RESPONSE_HEAD_BYTES, MAX_PUSH_RESPONSE_HEADERS};
 
 #[derive(Debug)]
 pub(super) struct Proxy {

@@ -24,10 +24,10 @@ use std::time::Duration;
 use tachometer_engine::Error;
 use tachometer_net::client::{Deadline, Dialer, Failure, Headers, Lookup, Protocol, Socket};
 use tachometer_net::delivery::{Outcome, Reason};
+use tachometer_net::limits::{MAX_PUSH_RESPONSE_BYTES, MAX_PUSH_RESPONSE_HEAD_BYTES};
 use tachometer_net::secret::Redactor;
 use tachometer_net::settings::Settings;
 use tachometer_net::url::Url;
-use tachometer_support::limits::{MAX_PUSH_RESPONSE_BYTES, MAX_PUSH_RESPONSE_HEAD_BYTES};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 

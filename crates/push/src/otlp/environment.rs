@@ -1,6 +1,7 @@
 //! Defaults for OTLP targets from the standard OpenTelemetry environment variables
 //! (<https://opentelemetry.io/docs/specs/otel/protocol/exporter/>).
 
+use crate::limits::MIN_PUSH_INTERVAL;
 use crate::route::check_headers;
 use crate::target::{Address, Target, UrlKind};
 use percent_encoding::percent_decode_str;
@@ -9,7 +10,6 @@ use std::time::Duration;
 use tachometer_engine::Error;
 use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_export::Temporality;
-use tachometer_support::limits::MIN_PUSH_INTERVAL;
 
 /// The settings of a target that came from environment variables.
 #[derive(Clone, Debug, Default)]

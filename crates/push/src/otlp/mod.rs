@@ -5,6 +5,7 @@ mod explicit;
 
 use super::gzip;
 use super::protocol::{Answer, Part, Payload, Protocol, Verdict};
+use crate::limits::MAX_OTLP_REQUEST_BYTES;
 use explicit::Bounds;
 use serde_json::Value as Json;
 use std::sync::Arc;
@@ -12,7 +13,6 @@ use tachometer_engine::Snapshot;
 use tachometer_export::fields::Fields;
 use tachometer_export::{OtlpEncoder, OtlpRequests};
 use tachometer_support::input::text::utf8;
-use tachometer_support::limits::MAX_OTLP_REQUEST_BYTES;
 
 /// The OTLP push protocol, which encodes each snapshot as an `ExportMetricsServiceRequest`.
 ///

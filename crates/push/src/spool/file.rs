@@ -10,11 +10,11 @@
 //! of a payload's removal was lost, the payload is sent again.
 
 use super::record::{self, Contents, MAGIC};
+use crate::limits::{MAX_PUSH_SPOOL_BYTES, PUSH_SPOOL_SLACK_BYTES};
 use crate::protocol::Payload;
 use std::io::{self, ErrorKind, Read as _};
 use std::path::{Path, PathBuf};
 use tachometer_records::{LockedFile, LogFile, WriteLock, open_or_create, with_suffix};
-use tachometer_support::limits::{MAX_PUSH_SPOOL_BYTES, PUSH_SPOOL_SLACK_BYTES};
 
 #[derive(Debug)]
 pub(super) struct SpoolFile {

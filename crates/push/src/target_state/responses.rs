@@ -3,6 +3,7 @@
 
 use super::{PROTOCOL_PANICKED, TargetState};
 use crate::gzip;
+use crate::limits::MAX_PUSH_MESSAGE_BYTES;
 use crate::metrics::{DropReason, FailureReason};
 use crate::protocol::{Payload, Verdict};
 use crate::sender::Attempt;
@@ -12,7 +13,6 @@ use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_engine::runtime::unix_now;
 use tachometer_net::delivery::{Outcome, Reason, parse_retry_after};
 use tachometer_support::input::text::truncate;
-use tachometer_support::limits::MAX_PUSH_MESSAGE_BYTES;
 
 impl TargetState {
     /// Updates the spool and the status after an attempt has ended, and returns its outcome.

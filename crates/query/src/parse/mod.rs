@@ -14,7 +14,7 @@ use super::functions::Function;
 use super::language::Language;
 use super::literal;
 use super::spelling::suggestion;
-use tachometer_support::limits::MAX_QUERY_DEPTH;
+use crate::limits::MAX_QUERY_DEPTH;
 use token::{Token, TokenKind, tokens};
 
 /// The longest duration, in milliseconds. It is about 1,000 years, so adding several durations

@@ -5,9 +5,9 @@ use super::{MAX_DURATION_MS, Parser, add_position, expect_type};
 use crate::ast::{At, Boundary, Node, Selector, Subquery, TimeModifiers, Type};
 use crate::error::{QueryError, Result};
 use crate::labels::METRIC_NAME;
+use crate::limits::MAX_QUERY_REGEXES;
 use crate::matcher::{MatchOp, Matcher};
 use std::sync::Arc;
-use tachometer_support::limits::MAX_QUERY_REGEXES;
 
 impl<'a> Parser<'a> {
     /// Parses the optional matchers in braces. `name` is the metric name before them, if any.

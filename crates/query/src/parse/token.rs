@@ -3,9 +3,9 @@
 use crate::ast::Position;
 use crate::duration;
 use crate::error::{QueryError, Result};
+use crate::limits::{MAX_QUERY_BYTES, MAX_QUERY_OPERATIONS};
 use std::fmt::Display;
 use tachometer_engine::declare::scan::{is_of_name, quoted};
-use tachometer_support::limits::{MAX_QUERY_BYTES, MAX_QUERY_OPERATIONS};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum TokenKind {

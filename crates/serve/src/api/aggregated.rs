@@ -21,6 +21,7 @@ mod page;
 
 use super::parameters::{duration_ns, time};
 use super::{ApiError, Form, SET_ENTRY_BYTES, excerpt};
+use crate::limits::DEFAULT_AGGREGATION_WINDOW;
 use crate::query_string::Filter;
 use crate::reply::Body;
 use group::Group;
@@ -31,7 +32,6 @@ use tachometer_query::spelling::nearest;
 use tachometer_query::{
     Content, Labels, MatchOp, Matcher, QueryError, Request, Series, Source, is_label_name, is_stale,
 };
-use tachometer_support::limits::DEFAULT_AGGREGATION_WINDOW;
 
 /// The parameters other than filters.
 const OPTIONS: [&str; 4] = ["window", "by", "stat", "time"];

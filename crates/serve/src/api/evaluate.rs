@@ -9,12 +9,12 @@ use super::serialize::{
 };
 use super::{Api, ApiError, Endpoint, Form, JsonResult, warn_if_truncated};
 use crate::json::{Json, Value, raw};
+use crate::limits::MAX_HTTP_QUERY_ANSWER_BYTES;
 use crate::reply::Body;
 use std::borrow::Borrow;
 use std::sync::Arc;
 use tachometer_query::{Answer, Context, Distribution, InstantSample, Sample, SampleRange, Source};
 use tachometer_query::{Request, ResponseLimit, current};
-use tachometer_support::limits::MAX_HTTP_QUERY_ANSWER_BYTES;
 
 impl Api {
     /// Evaluates the query of a call to `/api/v1/query` or `/api/v1/query_range`.

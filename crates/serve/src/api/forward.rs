@@ -10,8 +10,8 @@ use super::{ApiCall, ApiError, Endpoint, Form, excerpt, label_in_path};
 use crate::backend::{Backend, BackendError, describe_body, parse::Shape};
 use crate::metrics::Code;
 use crate::reply::Reply;
+use tachometer_query::limits::MAX_QUERY_BYTES;
 use tachometer_query::{Settings, is_label_name};
-use tachometer_support::limits::MAX_QUERY_BYTES;
 
 /// The expected shape of a response, and the names of the parameters to forward.
 type Forwarding = (Shape, &'static [&'static str]);

@@ -22,12 +22,12 @@ use super::parameters::{StepRange, client_settings, parse_range, query};
 use super::serialize::{number, timestamp, to_json};
 use super::{Api, ApiError, Form, JsonResult};
 use crate::json::{Json, Value, list, object};
+use crate::limits::MAX_HEATMAP_COLUMNS;
 use std::collections::BTreeMap;
 use tachometer_query::current::charge;
 use tachometer_query::{
     Answer, Bucket, Context, Distribution, InstantSample, Labels, QueryError, Sample,
 };
-use tachometer_support::limits::MAX_HEATMAP_COLUMNS;
 
 const ROWS_PER_DOUBLING: f64 = 4.0;
 

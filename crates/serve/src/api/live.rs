@@ -39,14 +39,12 @@ use super::serialize::{timestamp, to_json};
 use super::{ActiveAlerts, AlertFilter, Api, ApiError, Form, JsonResult, evaluate};
 use crate::health::latest_snapshot;
 use crate::json::{self, list, object, raw};
+use crate::limits::{HTTP_LIVE_BACKEND_GAP, MAX_HTTP_LIVE_QUERIES, MAX_HTTP_LIVE_SHARED};
 use crate::request::Probe;
 use std::collections::HashMap;
 use std::sync::Arc;
 use tachometer_engine::runtime::EngineStatus;
 use tachometer_query::{Context, Query, QueryError, Request, Settings};
-use tachometer_support::limits::{
-    HTTP_LIVE_BACKEND_GAP, MAX_HTTP_LIVE_QUERIES, MAX_HTTP_LIVE_SHARED,
-};
 use tachometer_support::sync::Mutex;
 
 /// The results and parsed expressions that all viewers of the dashboard share.

@@ -4,6 +4,7 @@ use super::causes::summarize_json;
 use super::forward::RULES_PARAMETERS;
 use super::{ActiveAlerts, AlertFilter, ApiError, Form, JsonResult, LabelRoles, RulesProvider};
 use crate::backend::{Backend, BackendError};
+use crate::limits::HTTP_LIVE_BACKEND_GAP;
 use serde_json::{Value, json};
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -12,7 +13,6 @@ use tachometer_engine::declare::Bound;
 use tachometer_engine::runtime::spawn_thread;
 use tachometer_query::current::warn;
 use tachometer_query::noted;
-use tachometer_support::limits::HTTP_LIVE_BACKEND_GAP;
 use tachometer_support::sort::sort;
 use tachometer_support::sync::{Condvar, Mutex};
 

@@ -36,12 +36,12 @@
 //! - `stats` reports only timings and the number of samples read.
 //! - `Access-Control-Allow-Origin` is not sent, so pages from other origins cannot read responses.
 //!
-//! Queries run on [`HTTP_QUERY_THREADS`](tachometer_support::limits::HTTP_QUERY_THREADS) dedicated
+//! Queries run on [`HTTP_QUERY_THREADS`](crate::limits::HTTP_QUERY_THREADS) dedicated
 //! threads, so they never delay scrapes or probes. The `dispatch` module passes each API call to
 //! this module. `parameters` parses its form, and `evaluate` and `serialize` write the result.
 //!
 //! With the `backend` feature, `forward` can send calls to a remote server instead, on
-//! [`HTTP_BACKEND_THREADS`](tachometer_support::limits::HTTP_BACKEND_THREADS) threads.
+//! [`HTTP_BACKEND_THREADS`](crate::limits::HTTP_BACKEND_THREADS) threads.
 //! `/metrics/aggregated` is always computed locally.
 
 mod aggregated;

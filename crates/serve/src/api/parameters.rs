@@ -3,9 +3,9 @@
 use super::{ApiError, Form, times};
 use crate::query_string::excerpt;
 use std::time::Duration;
+use tachometer_query::limits::MAX_QUERY_STEPS;
 use tachometer_query::syntax::{Inspect, Node};
 use tachometer_query::{Labels, Matcher, Query, QueryError, Settings};
-use tachometer_support::limits::MAX_QUERY_STEPS;
 use tachometer_support::sort::sort;
 
 /// Returns the time parameter `name` in milliseconds since the Unix epoch, if it is present.

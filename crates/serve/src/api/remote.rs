@@ -7,11 +7,11 @@
 
 use super::{ApiCall, Form, Remote, RemoteResult, forward};
 use crate::backend::{Backend, parse};
+use crate::limits::HTTP_LIVE_TIME_LIMIT;
 use std::time::{Duration, Instant};
 use tachometer_engine::columns::{SnapshotExt as _, is_histogram};
 use tachometer_engine::runtime::EngineHandle;
 use tachometer_query::Settings;
-use tachometer_support::limits::HTTP_LIVE_TIME_LIMIT;
 use tachometer_support::sync::Mutex;
 
 /// How many of this process's metric names a probe looks for in the backend.

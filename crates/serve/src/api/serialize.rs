@@ -2,12 +2,12 @@
 
 use super::JsonResult;
 use crate::json::{Json, Value, list, map, object, omit_if_none};
+use crate::limits::MAX_HTTP_ANSWER_BYTES;
 use tachometer_query::current::{self, charge};
 use tachometer_query::number::boundary_rule;
 pub(super) use tachometer_query::number::write_number as decimal_number;
 pub(super) use tachometer_query::number::{number, write_points, write_seconds};
 use tachometer_query::{Bucket, Distribution, Labels, QueryError};
-use tachometer_support::limits::MAX_HTTP_ANSWER_BYTES;
 
 /// Serializes `value`, and counts the text towards the request's memory limit. Fails if the text
 /// exceeds that limit or the response size limit.

@@ -5,6 +5,7 @@ use super::parameters::limit;
 use super::serialize::to_json;
 use super::{Api, Form, JsonResult, PROMETHEUS_VERSION, SET_ENTRY_BYTES};
 use crate::json::{self, Value, list, object};
+use crate::limits::HTTP_QUERY_THREADS;
 use std::borrow::Cow;
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
@@ -12,7 +13,6 @@ use tachometer_engine::resources::MemoryUsage;
 use tachometer_net::identity::hostname;
 use tachometer_query::calendar::rfc3339;
 use tachometer_query::{METRIC_NAME, Request, duration};
-use tachometer_support::limits::HTTP_QUERY_THREADS;
 use tachometer_support::sorted_map::SortedMap;
 
 /// The default length of each cardinality list.

@@ -2,6 +2,7 @@
 
 use super::client::Server;
 use super::{Backend, BackendError};
+use crate::limits::MAX_HTTP_ANSWER_BYTES;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,7 +11,7 @@ use tachometer_net::client::{Client, Options};
 use tachometer_net::secret::Secret;
 use tachometer_net::settings::Settings;
 use tachometer_net::url::Url;
-use tachometer_support::limits::{DEFAULT_QUERY_TIME_LIMIT, MAX_HTTP_ANSWER_BYTES};
+use tachometer_support::defaults::DEFAULT_QUERY_TIME_LIMIT;
 use tachometer_support::sync::Mutex;
 
 /// The pages of a server whose names are also in use as path prefixes.

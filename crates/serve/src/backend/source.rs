@@ -3,13 +3,13 @@
 
 use super::{Backend, BackendError, client, parse};
 use crate::api::serialize::escape_label;
+use crate::limits::MAX_BACKEND_WINDOW_MS;
 use std::collections::HashSet;
 use std::sync::Arc;
 use tachometer_query::{
     Answer, Content, Distribution, Labels, Matcher, Metadata, Query, QueryError, STALE,
     SampleRange, Series, Settings, Source, Times, is_label_name,
 };
-use tachometer_support::limits::MAX_BACKEND_WINDOW_MS;
 
 impl Source for Backend {
     /// Fetches all samples of the matching series from `from_ms` to `to_ms`, going back at most

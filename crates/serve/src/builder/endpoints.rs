@@ -21,9 +21,9 @@ impl ListenerBuilder {
     /// `/metrics` can use these endpoints.
     ///
     /// `settings` limits each query; a client can request lower limits. Queries run on
-    /// [`HTTP_QUERY_THREADS`](tachometer_support::limits::HTTP_QUERY_THREADS) separate threads, so
+    /// [`HTTP_QUERY_THREADS`](crate::limits::HTTP_QUERY_THREADS) separate threads, so
     /// they never delay scrapes. Each listener accepts up to
-    /// [`MAX_HTTP_QUERIES`](tachometer_support::limits::MAX_HTTP_QUERIES) queries at a time. When
+    /// [`MAX_HTTP_QUERIES`](crate::limits::MAX_HTTP_QUERIES) queries at a time. When
     /// the listener stops, a running query is cancelled at its next deadline check and then
     /// releases `source`.
     ///
@@ -74,18 +74,18 @@ impl ListenerBuilder {
     ///
     /// The handler runs on the query threads, never on the listener thread. A slow handler delays
     /// queries and other custom endpoints, but not scrapes or probes. Up to
-    /// [`MAX_HTTP_QUERIES`](tachometer_support::limits::MAX_HTTP_QUERIES) queries and custom
+    /// [`MAX_HTTP_QUERIES`](crate::limits::MAX_HTTP_QUERIES) queries and custom
     /// requests in total can be queued or running, and a client waits no longer than it would for a
     /// query. An axum router or a [`Responder`] has no query threads, so it runs both queries and
     /// handlers on the thread that handles the request.
     ///
     /// A panic in the handler results in status 500, and a response larger than
-    /// [`MAX_HTTP_ANSWER_BYTES`](tachometer_support::limits::MAX_HTTP_ANSWER_BYTES) in status 422.
+    /// [`MAX_HTTP_ANSWER_BYTES`](crate::limits::MAX_HTTP_ANSWER_BYTES) in status 422.
     /// Errors use the JSON format of the Prometheus API. All custom requests are counted with the
     /// label `path="host"` in `tachometer_http_requests_total`.
     ///
     /// `bind` fails if a path is added twice, if there are more than
-    /// [`MAX_HTTP_ENDPOINTS`](tachometer_support::limits::MAX_HTTP_ENDPOINTS) endpoints, or if a
+    /// [`MAX_HTTP_ENDPOINTS`](crate::limits::MAX_HTTP_ENDPOINTS) endpoints, or if a
     /// path is reserved. The listener reserves its built-in paths such as `/metrics` and `/health`,
     /// everything below `/page/`, and the paths below `/api/v1/` that any of its features serves.
     /// Only `/api/v1/groups` can be replaced.
@@ -135,16 +135,16 @@ impl ListenerBuilder {
     /// | `missed` | no | `missed`: the number of changes that the client will not receive, or `null` if unknown, for example after a restart. |
     ///
     /// A client that reconnects with `Last-Event-ID` receives the changes since that event. Only
-    /// the last [`MAX_RULE_EVENTS`](tachometer_support::limits::MAX_RULE_EVENTS) changes are
+    /// the last [`MAX_RULE_EVENTS`](crate::limits::MAX_RULE_EVENTS) changes are
     /// retained. A client without that header receives only new changes, so it should connect
     /// first and then fetch `/api/v1/alerts`.
     ///
     /// The listener sends a heartbeat comment after
-    /// [`HTTP_EVENT_HEARTBEAT`](tachometer_support::limits::HTTP_EVENT_HEARTBEAT) without an event;
+    /// [`HTTP_EVENT_HEARTBEAT`](crate::limits::HTTP_EVENT_HEARTBEAT) without an event;
     /// an axum router sends no heartbeats. At most
-    /// [`MAX_HTTP_EVENT_STREAMS`](tachometer_support::limits::MAX_HTTP_EVENT_STREAMS) streams can
+    /// [`MAX_HTTP_EVENT_STREAMS`](crate::limits::MAX_HTTP_EVENT_STREAMS) streams can
     /// be open at a time. A client is disconnected if it reads nothing for
-    /// [`HTTP_WRITE_TIMEOUT`](tachometer_support::limits::HTTP_WRITE_TIMEOUT) or falls behind the
+    /// [`HTTP_WRITE_TIMEOUT`](crate::limits::HTTP_WRITE_TIMEOUT) or falls behind the
     /// retained changes, and the listener's metrics count the disconnection. Slow clients never
     /// block rule evaluation or the listener thread.
     ///
@@ -212,7 +212,7 @@ impl ListenerBuilder {
     /// invalid response, the client receives the API error `unavailable`, `timeout` or `internal`,
     /// respectively.
     ///
-    /// Up to [`HTTP_BACKEND_THREADS`](tachometer_support::limits::HTTP_BACKEND_THREADS) requests
+    /// Up to [`HTTP_BACKEND_THREADS`](crate::limits::HTTP_BACKEND_THREADS) requests
     /// wait for the backend at a time, without blocking anything else. If a client disconnects, its
     /// request continues until the backend responds or its timeout expires. Requests are counted in
     /// `tachometer_backend_calls_total`.
@@ -260,7 +260,7 @@ impl ListenerBuilder {
     /// The initial download is 92 kB. After that, each viewer receives one event per snapshot, with
     /// the values of the visible expressions. These are evaluated off the listener thread, and
     /// viewers of the same panels share one evaluation. Up to
-    /// [`MAX_HTTP_LIVE_STREAMS`](tachometer_support::limits::MAX_HTTP_LIVE_STREAMS) viewers can be
+    /// [`MAX_HTTP_LIVE_STREAMS`](crate::limits::MAX_HTTP_LIVE_STREAMS) viewers can be
     /// connected at a time; further viewers receive an error. With a [`Responder`] or a router, the
     /// dashboard polls once per second instead of using a stream.
     ///

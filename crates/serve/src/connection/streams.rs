@@ -4,13 +4,13 @@ use super::{Connection, Progress, State};
 use crate::dashboard::{DashboardStream, UpdateSchedule};
 use crate::dispatch::ApiCall;
 use crate::events::ReadOutcome;
+use crate::limits::{HTTP_EVENT_HEARTBEAT, HTTP_WRITE_TIMEOUT};
 use crate::metrics::CloseReason;
 use crate::outbox::Outbox;
 use crate::reply::Reply;
 use crate::transport::Stream;
 use std::io::ErrorKind;
 use std::time::Instant;
-use tachometer_support::limits::{HTTP_EVENT_HEARTBEAT, HTTP_WRITE_TIMEOUT};
 
 impl<S: Stream + ?Sized> Connection<S> {
     /// Responds to the pending request with a stream of the alert events after `last_id`.

@@ -2,12 +2,12 @@
 
 use super::{ApiError, Endpoint, Form};
 use crate::config::is_plain_path;
+use crate::limits::{MAX_HTTP_ANSWER_BYTES, MAX_HTTP_ENDPOINTS};
 use crate::metrics::Code;
 use crate::reply::Reply;
 use std::fmt;
 use std::sync::Arc;
 use tachometer_engine::Error;
-use tachometer_support::limits::{MAX_HTTP_ANSWER_BYTES, MAX_HTTP_ENDPOINTS};
 use tachometer_support::sorted_map::SortedMap;
 
 /// A request to a custom endpoint. See

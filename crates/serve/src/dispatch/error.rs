@@ -1,10 +1,10 @@
 //! Error responses in the format of the Prometheus API.
 
 use crate::json::{self, object};
+use crate::limits::{MAX_HTTP_LIVE_STREAMS, MAX_HTTP_QUERIES};
 use crate::metrics::Code;
 use crate::reply::Reply;
 use std::fmt;
-use tachometer_support::limits::{MAX_HTTP_LIVE_STREAMS, MAX_HTTP_QUERIES};
 
 /// An API error. `kind` is the Prometheus error type, such as `bad_data`.
 #[derive(Debug)]

@@ -1,8 +1,8 @@
 //! The parameters of a request to the query API or a custom endpoint. Parameters in a POST body
 //! take precedence over the query string, as in Go's `http.Request`.
 
+use crate::limits::MAX_HTTP_PARAMETERS;
 use crate::query_string::pairs;
-use tachometer_support::limits::MAX_HTTP_PARAMETERS;
 
 /// Names and values, percent-decoded.
 #[derive(Debug)]

@@ -18,13 +18,12 @@ pub(crate) use form::Form;
 pub(crate) use pool::{Job, Pool};
 
 use crate::config::Config;
+use crate::limits::{HTTP_LIVE_TIME_LIMIT, MAX_HTTP_QUERIES};
 use crate::reply::Reply;
 use std::sync::Weak;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
-use tachometer_support::limits::{
-    DEFAULT_QUERY_TIME_LIMIT, HTTP_LIVE_TIME_LIMIT, MAX_HTTP_QUERIES,
-};
+use tachometer_support::defaults::DEFAULT_QUERY_TIME_LIMIT;
 
 /// A reference that can be upgraded only while the client is waiting for its call. Once the client
 /// stops waiting, a running query fails promptly. `None` if the call cannot be cancelled.

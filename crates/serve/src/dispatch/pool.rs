@@ -9,6 +9,9 @@
 //! because a data source that hangs must not block stopping the listener.
 
 use super::{ApiCall, ApiError, Dispatcher, Queue};
+use crate::limits::{
+    HTTP_BACKEND_THREADS, HTTP_LIVE_GAP, HTTP_LIVE_TIME_LIMIT, HTTP_QUERY_THREADS,
+};
 use crate::reply::Reply;
 use mio::Waker;
 use std::collections::VecDeque;
@@ -18,9 +21,6 @@ use std::sync::{Arc, Weak};
 use std::time::Instant;
 use tachometer_engine::resources::{CpuGuard, Work};
 use tachometer_engine::runtime::spawn_thread;
-use tachometer_support::limits::{
-    HTTP_BACKEND_THREADS, HTTP_LIVE_GAP, HTTP_LIVE_TIME_LIMIT, HTTP_QUERY_THREADS,
-};
 use tachometer_support::sync::Mutex;
 use tachometer_support::worker::Mailbox;
 

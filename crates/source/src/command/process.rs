@@ -5,6 +5,7 @@ use super::child::{Child, State, session_of, state_of};
 use super::descendants::stop_groups;
 use super::kill_switch::Running;
 use super::orphans::{Orphans, inherits_orphans};
+use crate::limits::MAX_SOURCE_MESSAGE_BYTES;
 use crate::{PollLimits, SourceError};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::process::{Signal, kill_process_group};
@@ -14,7 +15,6 @@ use std::process::ExitStatus;
 use std::time::{Duration, Instant};
 use tachometer_net::client::sanitize_message;
 use tachometer_net::secret::shown_program;
-use tachometer_support::limits::MAX_SOURCE_MESSAGE_BYTES;
 
 /// Runs a program, and returns its output.
 pub(super) fn run(

@@ -5,12 +5,12 @@ mod value;
 
 use super::format::{allowance, exceeded_error};
 use super::{PollLimits, Sample, SampleFamily, SampleKind, Samples, SourceError};
+use crate::limits::MAX_MAPPING_METRICS;
 use path::{Match, Path, Step, look_up, walk};
 use tachometer_engine::Error;
 use tachometer_engine::limits::MAX_LABELS;
 use tachometer_support::input::Allowance;
 use tachometer_support::input::json::{Document, Json, Value};
-use tachometer_support::limits::MAX_MAPPING_METRICS;
 
 /// A mapping from the fields of a JSON document to metrics.
 ///

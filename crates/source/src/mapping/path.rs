@@ -1,8 +1,8 @@
 //! Paths to values in JSON: `nodes[*].cpu`.
 
+use crate::limits::MAX_MAPPING_STEPS;
 use std::fmt::{self, Write as _};
 use tachometer_support::input::json::{Json, Value};
-use tachometer_support::limits::MAX_MAPPING_STEPS;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Step {

@@ -1,6 +1,9 @@
 //! The contents of an artifact (the report of a test run), and their rendering as JSON.
 
 use super::read::{Event, Reading};
+use crate::limits::{
+    MAX_ARTIFACT_EVENTS, MAX_ARTIFACT_FACTS, MAX_ARTIFACT_READINGS, MAX_ARTIFACT_TEXT_BYTES,
+};
 use crate::{ProcessMemory, SoakWindow};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, VecDeque};
@@ -13,9 +16,6 @@ use tachometer_export::limits::MAX_JSON_BYTES;
 use tachometer_export::{Encoder, JsonEncoder};
 use tachometer_support::input::limits::MAX_DECODED_BYTES;
 use tachometer_support::input::text::truncate;
-use tachometer_support::limits::{
-    MAX_ARTIFACT_EVENTS, MAX_ARTIFACT_FACTS, MAX_ARTIFACT_READINGS, MAX_ARTIFACT_TEXT_BYTES,
-};
 
 /// The first bytes of every artifact file.
 pub(super) const HEADER: &[u8] = br#"{"format":"tachometer-artifact","version":"#;

@@ -10,6 +10,7 @@
 
 use super::contents::{Contents, Fact, Status};
 use super::{file, panics};
+use crate::limits::ARTIFACT_PERIOD;
 use crate::{ProcessMemory, SoakReport};
 use crossbeam_channel::{Receiver, Sender, bounded, select};
 use std::path::{Path, PathBuf};
@@ -20,7 +21,6 @@ use tachometer_engine::diagnostics::{Part, WriteStatus};
 use tachometer_engine::runtime::{EngineHandle, SystemClock, spawn_error};
 use tachometer_engine::{Clock, Error, Snapshot};
 use tachometer_records::is_transient;
-use tachometer_support::limits::ARTIFACT_PERIOD;
 use tachometer_support::sync::{Mutex, MutexGuard};
 use tachometer_support::worker::{Mailbox, Worker};
 

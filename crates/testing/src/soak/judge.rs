@@ -5,8 +5,8 @@ use super::report::SoakReport;
 use super::thinned::Thinned;
 use super::trend::{Estimate, MIN_READINGS, Trend};
 use super::window::SoakWindow;
+use crate::limits::MAX_SOAK_WINDOWS;
 use std::time::Duration;
-use tachometer_support::limits::MAX_SOAK_WINDOWS;
 
 /// The measurements of a run so far, and the first failure of each kind.
 #[derive(Clone, Debug)]

@@ -7,6 +7,7 @@ use crate::notify::notification::{
     with_external_labels,
 };
 use crate::rules::incidents::{Identity, Incident, Ledger, Leftover, Progress};
+use crate::rules::limits::RULE_OUTAGE_TOLERANCE;
 use crate::rules::status::GroupState;
 use crate::rules::{Alert, AlertState, Rule, Rules, duration_to_ms};
 use std::cell::OnceCell;
@@ -14,7 +15,6 @@ use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 use tachometer_net::url::encode_form;
 use tachometer_query::Labels;
-use tachometer_support::limits::RULE_OUTAGE_TOLERANCE;
 
 /// Rebuilds the report with which another process opened `incident`.
 fn recall(incident: &Arc<Incident>) -> ReportedAlert {

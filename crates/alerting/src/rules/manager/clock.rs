@@ -6,7 +6,7 @@
 //! shifted. Such a snapshot is evaluated one millisecond after the previous evaluation instead.
 
 use crate::rules::evaluate::duration_to_ms;
-use tachometer_support::limits::HISTORY_GAP;
+use tachometer_support::defaults::HISTORY_GAP;
 
 #[derive(Debug, Default)]
 pub(super) struct EvaluationClock {

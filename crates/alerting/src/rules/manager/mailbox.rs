@@ -1,9 +1,9 @@
 //! A single-slot mailbox through which the engine passes its newest snapshot to the thread that
 //! evaluates rules. Posting never waits for an evaluation.
 
+use crate::rules::limits::RULE_OVERDUE_INTERVALS;
 use std::time::{Duration, Instant};
 use tachometer_engine::resources::{Throttle, Work};
-use tachometer_support::limits::RULE_OVERDUE_INTERVALS;
 use tachometer_support::sync::{Condvar, Mutex};
 
 #[derive(Debug)]

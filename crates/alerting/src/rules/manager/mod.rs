@@ -50,7 +50,7 @@ use tachometer_support::worker::Worker;
 /// next and the others are counted in `tachometer_rule_skipped_generations_total`.
 ///
 /// Snapshots stop arriving if the engine's thread hangs, dies or is stopped. After
-/// [`RULE_OVERDUE_INTERVALS`](tachometer_support::limits::RULE_OVERDUE_INTERVALS) intervals without
+/// [`RULE_OVERDUE_INTERVALS`](crate::rules::limits::RULE_OVERDUE_INTERVALS) intervals without
 /// a snapshot, the rules are evaluated once per interval at the current time, so that alerts about
 /// stale data can fire. To avoid such alerts at shutdown, stop the manager before the engine.
 ///

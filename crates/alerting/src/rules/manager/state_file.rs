@@ -10,6 +10,7 @@
 
 use crate::rules::evaluate::duration_to_ms;
 use crate::rules::incidents::{Ledgers, SavedIncident};
+use crate::rules::limits::{MAX_RULE_STATE_BYTES, RULE_STATE_PERIOD, RULE_STATE_REFRESH};
 use crate::rules::{Restored, RulesState};
 use serde::{Deserialize, Serialize};
 use std::fs::{self, File};
@@ -21,7 +22,6 @@ use tachometer_engine::diagnostics::{Part, WriteStatus};
 use tachometer_engine::runtime::EngineHandle;
 use tachometer_records::{StagedFile, WriteLock, with_suffix};
 use tachometer_support::input::text::utf8;
-use tachometer_support::limits::{MAX_RULE_STATE_BYTES, RULE_STATE_PERIOD, RULE_STATE_REFRESH};
 use tachometer_support::sync::Mutex;
 
 /// The prefix of every state file.

@@ -7,7 +7,7 @@ use super::error::SettingError;
 use super::expr::{self, Subject};
 use std::time::Duration;
 use tachometer_query::is_label_name;
-use tachometer_support::limits::DEFAULT_HISTORY_TIERS;
+use tachometer_support::defaults::DEFAULT_HISTORY_TIERS;
 
 /// A service level objective, with limits on how fast its error budget may be consumed.
 ///

@@ -1,12 +1,12 @@
 //! [`RecordedTable`], which holds the samples of all recorded series.
 
+use crate::rules::limits::MAX_RECORDED_SERIES;
 use foldhash::fast::RandomState;
 use std::collections::{HashMap, HashSet, VecDeque};
 use tachometer_engine::columns::prefetch;
 use tachometer_engine::resources::Allowance;
 use tachometer_query::bound::ChangeLog;
 use tachometer_query::{LabelMap, Labels, Matcher, Sample};
-use tachometer_support::limits::MAX_RECORDED_SERIES;
 
 /// A series that rules record.
 #[derive(Debug)]

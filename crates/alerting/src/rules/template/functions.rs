@@ -4,10 +4,10 @@ use super::format::printf;
 use super::humanize::{humanize, to_float};
 use super::value::{Value, check_input_size, joined};
 use super::{TemplateInputs, time};
+use crate::rules::limits::MAX_TEMPLATE_BYTES;
 use regex::RegexBuilder;
 use std::cmp::Ordering;
 use tachometer_query::{Labels, Sample, duration};
-use tachometer_support::limits::MAX_TEMPLATE_BYTES;
 use tachometer_support::sort;
 
 /// A function that templates can call.
@@ -279,7 +279,7 @@ fn slice(args: &[Value]) -> Result<Value, String> {
 }
 
 fn regex(pattern: &str) -> Result<regex::Regex, String> {
-    let limit = tachometer_support::limits::MAX_QUERY_REGEX_BYTES;
+    let limit = tachometer_query::limits::MAX_QUERY_REGEX_BYTES;
     let regex = RegexBuilder::new(pattern).size_limit(limit).dfa_size_limit(limit).build();
     regex.map_err(|error| format!("regular expression {pattern:?}: {error}"))
 }

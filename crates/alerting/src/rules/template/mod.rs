@@ -16,11 +16,11 @@ mod time;
 mod tree;
 mod value;
 
+use crate::rules::limits::MAX_TEMPLATE_BYTES;
 use std::collections::HashMap;
 use std::sync::{Arc, OnceLock};
 use tachometer_query::{InstantSample, Labels, Sample, SharedLabel};
 use tachometer_support::input::text::truncate;
-use tachometer_support::limits::MAX_TEMPLATE_BYTES;
 use tree::Item;
 
 /// A parsed template. Clones share the syntax tree.

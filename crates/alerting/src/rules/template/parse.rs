@@ -3,10 +3,10 @@
 use super::functions;
 use super::tree::{Arg, ArgKind, Command, Item, Pipeline};
 use super::value::Value;
+use crate::rules::limits::MAX_TEMPLATE_DEPTH;
 use std::collections::HashMap;
 use std::mem;
 use tachometer_query::literal::unquote;
-use tachometer_support::limits::MAX_TEMPLATE_DEPTH;
 
 const SPACES: [char; 4] = [' ', '\t', '\r', '\n'];
 

@@ -4,9 +4,9 @@ use super::functions::Function;
 use super::tree::{Arg, ArgKind, Command, Item, Pipeline};
 use super::value::{Value, check_input_size};
 use super::{Template, TemplateInputs, functions, time};
+use crate::rules::limits::{MAX_TEMPLATE_BYTES, MAX_TEMPLATE_LEVELS, MAX_TEMPLATE_STEPS};
 use std::mem;
 use tachometer_query::literal::unquote;
-use tachometer_support::limits::{MAX_TEMPLATE_BYTES, MAX_TEMPLATE_LEVELS, MAX_TEMPLATE_STEPS};
 
 /// The text that Prometheus puts before each template. Its length is added to the column of an
 /// error in the first line, so that the column matches the one that Prometheus reports.

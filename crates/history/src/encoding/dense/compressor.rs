@@ -7,9 +7,9 @@ use crate::encoding::dense::{
     TotalsModel, code_base, code_row_count, rows_per_sub_block,
 };
 use crate::encoding::plain;
+use crate::limits::HISTORY_BLOCK_ROWS;
 use tachometer_engine::Precision;
 use tachometer_engine::columns::BucketDelta;
-use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 
 /// The fixed cost of compressing a row. One unit of work is the cost of compressing one byte.
 pub(crate) const ROW_WORK: usize = 100;

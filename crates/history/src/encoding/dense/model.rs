@@ -12,9 +12,9 @@ use crate::encoding::dense::{
     BucketArray, BucketGroups, GROUP_BUCKETS, Header, MAX_BLOCK_VALUES, Share, SumModel,
     rows_per_sub_block,
 };
+use crate::limits::HISTORY_BLOCK_ROWS;
 use tachometer_engine::Precision;
 use tachometer_engine::columns::BucketDelta;
-use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 
 /// The weight of one observed value.
 const VALUE_WEIGHT: u64 = 16;

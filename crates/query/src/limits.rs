@@ -1,6 +1,8 @@
 //! Limits of PromQL queries.
 
-use std::time::Duration;
+pub use tachometer_support::defaults::{
+    DEFAULT_QUERY_BYTES, DEFAULT_QUERY_SAMPLES, DEFAULT_QUERY_TIME_LIMIT,
+};
 
 /// The maximum length of a PromQL query, in bytes.
 pub const MAX_QUERY_BYTES: usize = 64 << 10;
@@ -13,14 +15,6 @@ pub const MAX_QUERY_DEPTH: usize = 100;
 pub const MAX_QUERY_REGEX_BYTES: usize = 1 << 20;
 /// The maximum number of regular expressions in the selectors of a PromQL query.
 pub const MAX_QUERY_REGEXES: usize = 100;
-/// The default timeout for evaluating a PromQL query.
-pub const DEFAULT_QUERY_TIME_LIMIT: Duration = Duration::from_secs(30);
-/// The default maximum number of samples that a PromQL query may read. Each bucket of a histogram
-/// counts as a sample.
-pub const DEFAULT_QUERY_SAMPLES: u64 = 50_000_000;
-/// The default maximum memory for one query request. It covers the evaluation of all PromQL queries
-/// in the request, and the text of the response.
-pub const DEFAULT_QUERY_BYTES: usize = 256 << 20;
 /// The default maximum number of points in the result of a PromQL query or subexpression.
 pub const DEFAULT_QUERY_POINTS: u64 = 5_000_000;
 /// The maximum number of steps in a PromQL range query, as in Prometheus.

@@ -6,9 +6,10 @@
 
 use std::time::Duration;
 
-/// The default maximum number of concurrent HTTP connections. Each uses a file descriptor and
-/// [`MAX_HTTP_HEADER_BYTES`] of memory, but no thread.
-pub const MAX_HTTP_CONNECTIONS: usize = 256;
+pub use tachometer_support::defaults::{
+    HTTP_HEADER_TIMEOUT, MAX_HTTP_CONNECTIONS, MAX_HTTP_HEADER_BYTES, MAX_HTTP_RENDERS,
+};
+
 /// The maximum number of connections beyond [`MAX_HTTP_CONNECTIONS`] that are open at once. Such a
 /// connection may send a health probe. Any other request is refused, unless a regular connection
 /// has closed in the meantime.
@@ -18,22 +19,13 @@ pub const MAX_HTTP_REFUSALS: usize = 32;
 /// This limits the memory that stalled clients can hold. Scrapes that arrive together share a
 /// response.
 pub const MAX_HTTP_PAGES: usize = 8;
-/// The default maximum number of distinct scrape responses that the listener renders before it
-/// polls its connections again. Other scrapes wait for the next round. Responses are distinct if
-/// they differ in format, encoding or filter.
-pub const MAX_HTTP_RENDERS: usize = 4;
 /// The maximum number of name and label filters in one scrape.
 pub const MAX_HTTP_FILTERS: usize = 64;
-/// The default maximum size of an HTTP request line and headers together.
-pub const MAX_HTTP_HEADER_BYTES: usize = 8 << 10;
 /// The maximum number of headers in an HTTP request.
 pub const MAX_HTTP_HEADERS: usize = 64;
 /// The maximum number of requests on one HTTP connection. The connection is then closed, and the
 /// client must open another.
 pub const MAX_HTTP_REQUESTS: u32 = 1_000;
-/// The default timeout for receiving an HTTP request, measured from its first byte or, for a
-/// connection's first request, from when the connection was accepted.
-pub const HTTP_HEADER_TIMEOUT: Duration = Duration::from_secs(5);
 /// The timeout for an idle HTTP connection. It is longer than typical scrape intervals, so that
 /// scrapers can reuse their connections.
 pub const HTTP_IDLE_TIMEOUT: Duration = Duration::from_secs(90);
@@ -53,16 +45,16 @@ pub const MAX_HTTP_ENDPOINTS: usize = 64;
 /// scrapes, do not wait for queries.
 pub const MAX_HTTP_QUERIES: usize = 64;
 /// The maximum size of a query API request body. It fits a percent-encoded query of
-/// [`MAX_QUERY_BYTES`](crate::limits::MAX_QUERY_BYTES) and other parameters.
+/// `MAX_QUERY_BYTES` and other parameters.
 pub const MAX_HTTP_FORM_BYTES: usize = 256 << 10;
 /// The maximum number of parameters in a query API request.
 pub const MAX_HTTP_PARAMETERS: usize = 256;
 /// The maximum size of an API response. It fits 50 series with
-/// [`MAX_QUERY_STEPS`](crate::limits::MAX_QUERY_STEPS) points each. The result of a PromQL query is
+/// `MAX_QUERY_STEPS` points each. The result of a PromQL query is
 /// limited by [`MAX_HTTP_QUERY_ANSWER_BYTES`] instead.
 pub const MAX_HTTP_ANSWER_BYTES: usize = 16 << 20;
 /// The maximum size of the response to a PromQL query, which is held in memory only in chunks. The
-/// limit fits 200 series with [`MAX_QUERY_STEPS`](crate::limits::MAX_QUERY_STEPS) points each.
+/// limit fits 200 series with `MAX_QUERY_STEPS` points each.
 pub const MAX_HTTP_QUERY_ANSWER_BYTES: usize = 64 << 20;
 /// How long a query keeps running after its client appears to have closed the connection. The
 /// client may have closed only its sending half and still be waiting for the response.
@@ -73,8 +65,6 @@ pub const HTTP_QUERY_GRACE: Duration = Duration::from_secs(30);
 /// The number of threads per HTTP listener that forward queries to a backend. They spend most of
 /// their time waiting.
 pub const HTTP_BACKEND_THREADS: usize = 8;
-/// The timeout for an idle connection to a query backend or another HTTP server.
-pub const BACKEND_IDLE_TIMEOUT: Duration = Duration::from_secs(15);
 /// The longest time range, in milliseconds, that is fetched from a query backend for local
 /// evaluation: ten years.
 pub const MAX_BACKEND_WINDOW_MS: i64 = 10 * 366 * 24 * 3_600_000;

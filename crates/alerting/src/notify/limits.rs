@@ -32,9 +32,6 @@ pub const DEFAULT_NOTIFY_RETRY_LONGEST: Duration = Duration::from_secs(30);
 /// The maximum backoff that a receiving server can request. An alert that is delayed for longer is
 /// of little use.
 pub const MAX_NOTIFY_RETRY_AFTER: Duration = Duration::from_secs(300);
-/// The maximum size of a server's error message that is kept in a notification handler's status.
-/// tachometer's other HTTP clients use the same limit.
-pub const MAX_NOTIFY_MESSAGE_BYTES: usize = 512;
 /// The maximum size of a log line about an alert.
 pub const MAX_NOTIFY_LINE_BYTES: usize = 16 << 10;
 /// The default timeout for a notifier's final flush.
