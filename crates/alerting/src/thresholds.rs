@@ -6,7 +6,10 @@ use crate::span::Span;
 use serde::{Deserialize, Serialize};
 use std::ops::RangeInclusive;
 use std::time::Duration;
-use tachometer_support::limits::MAX_ALERT_TIME;
+
+/// The maximum duration in a threshold of the ready-made alerts. It equals the retention of the
+/// default history.
+pub const MAX_ALERT_TIME: Duration = Duration::from_secs(24 * 3_600);
 
 /// Alert thresholds for a consensus node. Each threshold that is set produces one alert.
 ///
@@ -20,6 +23,7 @@ use tachometer_support::limits::MAX_ALERT_TIME;
 /// `node_memory_usage` and `node_disk_usage`, which are ratios from 0 to 1.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields, expecting = "a table of thresholds")]
+#[non_exhaustive]
 pub struct AlertConfig {
     /// The consensus protocol whose series the alerts read: `hotstuff2` or `raft`.
     pub consensus: ConsensusKind,

@@ -8,14 +8,13 @@ use super::{Config, RulesConfig};
 use std::collections::HashSet;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
-use tachometer_alerting::rules::limits::MAX_RULE_FILES_EXPANDED_BYTES;
+use tachometer_alerting::rules::limits::{MAX_RULE_FILE_BYTES, MAX_RULE_FILES_EXPANDED_BYTES};
 use tachometer_alerting::rules::status::{beyond_retention, expanded_bytes};
 use tachometer_alerting::rules::{RuleFile, RuleManager, RuleManagerBuilder, RuleSettings};
 use tachometer_engine::Error;
 use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_support::input::text::{decoded, find_typographic_char};
 use tachometer_support::input::{Allowance, read_file};
-use tachometer_support::limits::MAX_RULE_FILE_BYTES;
 
 /// Requires the `history` and `rules` features.
 impl RulesConfig {
@@ -74,7 +73,8 @@ impl RulesConfig {
             external_url: self.external_url.clone(),
             ..RuleSettings::default()
         };
-        let mut builder = RuleManager::builder().settings(settings);
+        let mut builder =
+            RuleManager::builder().settings(settings).external_labels(&self.external_labels);
         set_if_some!(builder: state_file(&self.state_file));
         builder
     }
@@ -87,7 +87,7 @@ impl Config {
     ///
     /// ```
     /// use tachometer::{Engine, ManualClock, Registry, config::Config};
-    /// let (config, _shared) = Config::parse_all("[alerts]\nconsensus = \"raft\"\nmax_block_time = \"250ms\"")?;
+    /// let config = Config::parse("[alerts]\nconsensus = \"raft\"\nmax_block_time = \"250ms\"")?;
     /// let (registry, clock) = (Registry::new(), ManualClock::at(std::time::Duration::ZERO));
     /// let engine = Engine::builder().registry(&registry).manual(&clock).start()?;
     /// let history = config.history.start(&engine)?.expect("the history is enabled");
