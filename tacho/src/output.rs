@@ -7,13 +7,16 @@ use std::path::{Path, PathBuf};
 use anyhow::Context as _;
 use tachometer_records::StagedFile;
 
-/// Starts to write `path`, under a temporary name that does not collide with the user's files.
-pub(crate) fn stage(path: &Path) -> io::Result<StagedFile> {
-    StagedFile::create(path, ".tacho-tmp")
+/// The end of a temporary name, which does not collide with the user's files.
+const SUFFIX: &str = ".tacho-tmp";
+
+/// Starts to write `path`, which only its owner will be able to read.
+pub(crate) fn stage_private(path: &Path) -> io::Result<StagedFile> {
+    StagedFile::create(path, SUFFIX)
 }
 
-/// Writes several files, each given as its path and contents. All are written under temporary names
-/// before any existing file is replaced.
+/// Writes several files for other programs to read, each given as its path and contents. All are
+/// written under temporary names before any existing file is replaced.
 pub(crate) fn write_all(files: &[(PathBuf, String)]) -> anyhow::Result<()> {
     let write_error = |path: &Path| format!("cannot write {}", path.display());
     let mut staged = Vec::new();
@@ -36,7 +39,7 @@ fn stage_with_contents(path: &Path, text: &str) -> io::Result<StagedFile> {
         // and would replace a write-protected file.
         File::options().write(true).open(path)?;
     }
-    let mut file = stage(path)?;
+    let mut file = StagedFile::create_shared(path, SUFFIX)?;
     file.write_all(text.as_bytes())?;
     file.sync()?;
     Ok(file)

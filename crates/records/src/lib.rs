@@ -29,4 +29,4 @@ pub use file::{LockedFile, LogFile, lock_owner, open_or_create};
 pub use owner::{WriteLock, is_transient, with_suffix};
 pub use record::{Checksum, HEADER_BYTES, ScanResult, StopReason, push, scan, seal};
 pub use staged::StagedFile;
-pub use system::{create_private_directory, sync_directory};
+pub use system::{create_private_directory, private_file_options, sync_directory};

@@ -18,7 +18,7 @@ const MAX_LINKS: u32 = 40;
 
 /// A file that is being written, and that appears at its path only when it is committed.
 ///
-/// Symbolic links are followed, and a replaced file keeps its permissions. A destination that
+/// Symbolic links are followed, and a replaced file keeps its owner. A destination that
 /// cannot be replaced, such as a pipe or `/dev/stdout`, is written directly.
 #[derive(Debug)]
 pub struct StagedFile(Target);
@@ -30,42 +30,69 @@ enum Target {
     Staged(TemporaryFile),
 }
 
+/// Who is meant to read a file.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Readers {
+    Owner,
+    Others,
+}
+
 #[derive(Debug)]
 struct TemporaryFile {
     file: LockedFile,
     path: PathBuf,
     destination: PathBuf,
-    /// The permissions of the file being replaced, if there is one.
+    /// The permissions of the shared file being replaced, if there is one.
     permissions: Option<Permissions>,
     is_renamed: bool,
 }
 
 impl StagedFile {
-    /// Starts to write `path`. The temporary file's name is the destination's name followed by
-    /// `suffix`.
+    /// Starts to write `path`, which only its owner will be able to read. The temporary file's name
+    /// is the destination's name followed by `suffix`.
     ///
     /// # Errors
     /// Returns [`ErrorKind::ResourceBusy`] if another writer has the same file open, or the
     /// operating system's error.
     pub fn create(path: &Path, suffix: &str) -> io::Result<StagedFile> {
+        StagedFile::create_for(Readers::Owner, path, suffix)
+    }
+
+    /// Like [`StagedFile::create`], for a file that other programs are meant to read. A new file
+    /// follows the umask, and a replaced one keeps its permissions.
+    ///
+    /// # Errors
+    /// Returns the same errors as [`StagedFile::create`].
+    pub fn create_shared(path: &Path, suffix: &str) -> io::Result<StagedFile> {
+        StagedFile::create_for(Readers::Others, path, suffix)
+    }
+
+    fn create_for(readers: Readers, path: &Path, suffix: &str) -> io::Result<StagedFile> {
         let Some(destination) = resolve_destination(path)? else {
             return File::create(path).map(|file| StagedFile(Target::Direct(file)));
         };
         let path = with_suffix(&destination, suffix);
-        let file = open_locked(&path)?;
+        let file = open_locked(&path, readers)?;
         let old = fs::metadata(&destination).ok();
-        let permissions = old.as_ref().map(fs::Metadata::permissions);
+        let permissions =
+            old.as_ref().filter(|_| readers == Readers::Others).map(fs::Metadata::permissions);
         let temporary = TemporaryFile { file, path, destination, permissions, is_renamed: false };
         // Discard what an earlier attempt left in the temporary file.
         if temporary.file.metadata()?.len() > 0 {
             temporary.file.set_len(0)?;
         }
-        if let Some(old) = old
-            && temporary.is_regular()
-        {
-            // Copy the old file's owner and mode. The temporary file stays writable until it is
-            // committed, so that the next attempt can reuse it if this process is killed.
-            system::inherit_access(&temporary.file, &old);
+        if temporary.is_regular() {
+            if let Some(old) = &old {
+                system::inherit_owner(&temporary.file, old);
+            }
+            match (readers, &old) {
+                // A temporary file that was left behind can have any mode.
+                (Readers::Owner, _) => system::make_private(&temporary.file),
+                // The temporary file stays writable until it is committed, so that the next attempt
+                // can reuse it if this process is killed.
+                (Readers::Others, Some(old)) => system::inherit_mode(&temporary.file, old),
+                (Readers::Others, None) => {}
+            }
         }
         Ok(StagedFile(Target::Staged(temporary)))
     }
@@ -172,9 +199,13 @@ fn resolve_destination(path: &Path) -> io::Result<Option<PathBuf>> {
 }
 
 /// Opens and locks the temporary file.
-fn open_locked(path: &Path) -> io::Result<LockedFile> {
+fn open_locked(path: &Path, readers: Readers) -> io::Result<LockedFile> {
+    let mut options = match readers {
+        Readers::Owner => system::private_file_options(),
+        Readers::Others => File::options(),
+    };
     for _ in 0..MAX_OPEN_ATTEMPTS {
-        let file = File::options().create(true).truncate(false).write(true).open(path)?;
+        let file = options.create(true).truncate(false).write(true).open(path)?;
         let file = match LockedFile::new(file) {
             Ok(file) => file,
             Err(error) if error.kind() == ErrorKind::WouldBlock => break,

@@ -9,6 +9,7 @@ use anyhow::{Context, ensure};
 use flate2::Compression;
 use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
+use tachometer_records::private_file_options;
 use tempfile::TempDir;
 
 use crate::limits::{
@@ -30,7 +31,7 @@ pub fn pack(directory: &Path, file: &Path) -> anyhow::Result<String> {
         "{}: File exists; choose another name, or remove it",
         create_failure()
     );
-    let out = output::stage(file).with_context(create_failure)?;
+    let out = output::stage_private(file).with_context(create_failure)?;
     let mut archive = tar::Builder::new(GzEncoder::new(out, Compression::default()));
     let mut segments = 0;
     for entry in directory.read_dir().with_context(failure)? {
@@ -70,12 +71,22 @@ pub fn pack(directory: &Path, file: &Path) -> anyhow::Result<String> {
     ))
 }
 
-/// Unpacks an archive from [`pack`] into a temporary directory, which is deleted on drop.
+/// Creates a temporary directory that only this user can enter.
+fn private_directory() -> io::Result<TempDir> {
+    #[cfg(unix)]
+    return tempfile::Builder::new()
+        .permissions(std::os::unix::fs::PermissionsExt::from_mode(0o700))
+        .tempdir();
+    #[cfg(not(unix))]
+    tempfile::tempdir()
+}
+
+/// Unpacks an archive from [`pack`] into a private temporary directory, which is deleted on drop.
 pub fn unpack(file: &Path) -> anyhow::Result<TempDir> {
     let failure = || {
         format!("cannot read {}; expected an archive from `tacho artifact pack`", file.display())
     };
-    let directory = tempfile::tempdir().context("cannot create a temporary directory")?;
+    let directory = private_directory().context("cannot create a temporary directory")?;
     let input = File::open(file).with_context(failure)?;
     let max_expanded_bytes =
         input.metadata().with_context(failure)?.len().saturating_mul(MAX_ARCHIVE_EXPANSION);
@@ -111,10 +122,12 @@ pub fn unpack(file: &Path) -> anyhow::Result<TempDir> {
         // Extract only segments, and ignore the directories in their paths.
         let name = path.file_name().filter(|name| name.to_string_lossy().ends_with(SEGMENT_SUFFIX));
         let copy_result = match name {
-            Some(name) if entry.header().entry_type().is_file() => {
-                File::create(directory.path().join(name))
-                    .and_then(|mut out| io::copy(&mut entry, &mut out))
-            }
+            Some(name) if entry.header().entry_type().is_file() => private_file_options()
+                .write(true)
+                .create(true)
+                .truncate(true)
+                .open(directory.path().join(name))
+                .and_then(|mut out| io::copy(&mut entry, &mut out)),
             _ => io::copy(&mut entry, &mut io::sink()),
         };
         copy_result.with_context(failure)?;
@@ -139,5 +152,23 @@ impl<R: Read> Read for LimitedReader<'_, R> {
         })?;
         self.remaining.set(remaining);
         Ok(read)
+    }
+}
+
+#[cfg(all(test, unix))]
+mod tests {
+    use super::*;
+    use std::os::unix::fs::PermissionsExt as _;
+
+    #[test]
+    fn an_archive_and_what_it_unpacks_to_are_private() {
+        let mode = |path: &Path| path.metadata().unwrap().permissions().mode() & 0o777;
+        let folder = tempfile::tempdir().unwrap();
+        std::fs::write(folder.path().join("1.history"), "rows").unwrap();
+        let archive = folder.path().join("history.tar.gz");
+        pack(folder.path(), &archive).unwrap();
+        let unpacked = unpack(&archive).unwrap();
+        let segment = unpacked.path().join("1.history");
+        assert_eq!([&archive, unpacked.path(), &segment].map(mode), [0o600, 0o700, 0o600]);
     }
 }

@@ -10,7 +10,7 @@ use std::os::unix::fs::{
 use std::path::Path;
 
 /// Options that create a file which only this user can read.
-pub(crate) fn private_file_options() -> OpenOptions {
+pub fn private_file_options() -> OpenOptions {
     let mut options = OpenOptions::new();
     options.mode(0o600);
     options
@@ -58,9 +58,18 @@ pub(crate) fn hard_link_count(file: &File) -> io::Result<u64> {
     Ok(file.metadata()?.nlink())
 }
 
-/// Gives `file` the owner and the mode of `old`, but keeps `file` writable for its owner.
-pub(crate) fn inherit_access(file: &File, old: &Metadata) {
-    // Errors are ignored: only root can change the owner, and some file systems have no modes.
+/// Gives `file` the owner of `old`. An error is ignored, because only root can do that.
+pub(crate) fn inherit_owner(file: &File, old: &Metadata) {
     let _ = fchown(file, Some(old.uid()), Some(old.gid()));
+}
+
+/// Gives `file` the mode of `old`, but keeps it writable for its owner. An error is ignored,
+/// because some file systems have no modes.
+pub(crate) fn inherit_mode(file: &File, old: &Metadata) {
     let _ = file.set_permissions(Permissions::from_mode(old.mode() | 0o200));
+}
+
+/// Lets only the owner read `file`. An error is ignored, because some file systems have no modes.
+pub(crate) fn make_private(file: &File) {
+    let _ = file.set_permissions(Permissions::from_mode(0o600));
 }

@@ -18,7 +18,7 @@ use windows_sys::Win32::Storage::FileSystem::{
 const LOCK_OFFSET_HIGH: u32 = 0x7fff_ffff;
 
 /// Returns the default options, because a new file inherits the access rights of its directory.
-pub(crate) fn private_file_options() -> OpenOptions {
+pub fn private_file_options() -> OpenOptions {
     OpenOptions::new()
 }
 
@@ -75,7 +75,13 @@ pub(crate) fn hard_link_count(file: &File) -> io::Result<u64> {
 }
 
 /// Does nothing, because a new file inherits the access rights of its directory.
-pub(crate) fn inherit_access(_: &File, _: &Metadata) {}
+pub(crate) fn inherit_owner(_: &File, _: &Metadata) {}
+
+/// Does nothing, like [`inherit_owner`].
+pub(crate) fn inherit_mode(_: &File, _: &Metadata) {}
+
+/// Does nothing, like [`inherit_owner`].
+pub(crate) fn make_private(_: &File) {}
 
 fn information(file: &File) -> io::Result<BY_HANDLE_FILE_INFORMATION> {
     let mut information = BY_HANDLE_FILE_INFORMATION::default();

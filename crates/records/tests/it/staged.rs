@@ -36,18 +36,41 @@ fn text(path: &Path) -> String {
 }
 
 #[test]
-fn the_old_file_stays_until_the_commit_and_its_mode_is_kept() {
+fn the_old_file_stays_until_the_commit_and_a_shared_one_keeps_its_mode() {
     let (directory, out) = directory("commit");
     fs::write(&out, "old").unwrap();
     fs::set_permissions(&out, Permissions::from_mode(0o440)).unwrap();
     drop(stage_file(&out, "abandoned"));
     assert_eq!((text(&out), file_names(&directory)), ("old".into(), vec!["out".into()]));
-    let file = stage_file(&out, "new");
+    let mut file = StagedFile::create_shared(&out, ".new").unwrap();
+    file.write_all(b"new").unwrap();
     assert_eq!(text(&out), "old");
     assert_eq!(StagedFile::create(&out, ".new").unwrap_err().kind(), ErrorKind::ResourceBusy);
     file.commit().unwrap();
     assert_eq!((text(&out), file_names(&directory)), ("new".into(), vec!["out".into()]));
     assert_eq!(out.metadata().unwrap().permissions().mode() & 0o777, 0o440);
+}
+
+#[test]
+fn a_file_is_private_unless_it_is_shared() {
+    let mode = |path: &Path| path.metadata().unwrap().permissions().mode() & 0o777;
+    let (directory, out) = directory("private");
+    let temporary = directory.join("out.new");
+    for readable in [None, Some(&out), Some(&temporary)] {
+        if let Some(path) = readable {
+            fs::write(path, "old").unwrap();
+            fs::set_permissions(path, Permissions::from_mode(0o644)).unwrap();
+        }
+        let file = stage_file(&out, "new");
+        assert_eq!(mode(&temporary), 0o600, "{readable:?}");
+        file.commit().unwrap();
+        assert_eq!(mode(&out), 0o600, "{readable:?}");
+    }
+
+    let (shared, ordinary) = (directory.join("shared"), directory.join("ordinary"));
+    StagedFile::create_shared(&shared, ".new").unwrap().commit().unwrap();
+    fs::write(&ordinary, "").unwrap();
+    assert_eq!(mode(&shared), mode(&ordinary));
 }
 
 #[test]
