@@ -117,8 +117,10 @@ impl Reloader {
 
         // Opening a pipe would block this thread until something writes to it.
         let is_special = |path: &PathBuf| path.exists() && !path.is_file();
-        let result = match self.config.paths().into_iter().find(is_special) {
-            Some(path) => Err(format!("{} is not a regular file", path.display())),
+        let special = self.config.paths().into_iter().find(is_special);
+        let special = special.map(|path| format!("{} is not a regular file", path.display()));
+        let result = match &special {
+            Some(problem) => Err(problem.clone()),
             None => self.config.load().map_err(|error| error.to_string()),
         };
         // If the files changed while they were being loaded, wait until they are stable again.
@@ -136,7 +138,14 @@ impl Reloader {
             Err(error) => {
                 let message =
                     "the rule files cannot be reloaded, so the previous rules stay in use";
-                self.reload_failure.raise(Level::Warn, format_args!("{message}: {error}"));
+                // A parser's error quotes the file, so only the log has it.
+                let cause = special.unwrap_or_else(|| {
+                    let files = self.config.files.iter().map(|path| path.display().to_string());
+                    format!("see the log for the error in {}", Vec::from_iter(files).join(" or "))
+                });
+                let line = format!("{message}: {error}");
+                let description = format!("{message}: {cause}");
+                self.reload_failure.raise_with_log(Level::Warn, description, line);
             }
         }
     }

@@ -109,7 +109,7 @@ bundle! {
                    .component("fleet")
                    .summary("{{ $labels.source }}: {{ $labels.problem }}")
                    .description("Some or all metrics of {{ $labels.source }} have been skipped for 15 s.")
-                   .action("Fix the problem in the summary, at the target or in its settings."));
+                   .action("Fix the problem in the summary, at the target or in its settings. The log has the full error."));
         /// Whether a target's series have ended and it has had no successful scrape for three intervals: 1 or 0.
         pub target_stale: Family<Gauge, 1> = "target_stale", keys(["instance"]), limit(MAX_FAMILY_LIMIT)
             => asks("Which targets have no recent data?"), titled("Stale targets"), combined(Combine::Max),

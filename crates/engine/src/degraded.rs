@@ -5,6 +5,10 @@
 //! [`EngineHandle::degradations`](crate::runtime::EngineHandle::degradations) lists the problem for
 //! health reports, and `tachometer_degradations` counts it.
 //!
+//! A problem's description is served to clients. Text from a command, a server or the application's
+//! errors can contain secrets, so it belongs only in the line that [`Condition::raise_with_log`]
+//! logs.
+//!
 //! A problem that returns soon after it ended is flapping. Such a problem ends only after it has
 //! been absent for a while, and the required absence doubles each time the problem returns. This
 //! keeps the log and the health status from changing with every oscillation.
@@ -103,6 +107,8 @@ struct Entry {
     ended_at: Option<Duration>,
     /// How long the problem must be absent before it ends. Zero unless the problem is flapping.
     required_absence: Duration,
+    /// When the problem was last logged, and its description then.
+    logged: Option<(Duration, String)>,
     /// Whether an active problem stays listed after its condition is dropped.
     is_persistent: bool,
     /// Whether the condition was dropped while its problem persists.
@@ -202,6 +208,7 @@ impl Conditions {
                 scheduled: None,
                 ended_at: None,
                 required_absence: Duration::ZERO,
+                logged: None,
                 is_persistent: false,
                 is_orphan: false,
             };
@@ -257,7 +264,14 @@ impl Condition {
     /// Reports a problem that lasts until [`clear`](Condition::clear). Further calls update its
     /// description.
     pub fn raise(&self, level: Level, description: impl Display) {
-        self.report(Some(level), description.to_string(), None);
+        self.report(Some(level), description.to_string(), None, None);
+    }
+
+    /// Like [`raise`](Condition::raise), but logs `line`, which no health report shows. It is logged
+    /// again if the description changes, at most once in
+    /// [`DEGRADATION_QUIET`](crate::limits::DEGRADATION_QUIET).
+    pub fn raise_with_log(&self, level: Level, description: impl Display, line: impl Display) {
+        self.report(Some(level), description.to_string(), Some(line.to_string()), None);
     }
 
     /// Like [`raise`](Condition::raise), but the problem starts only after `delay`.
@@ -270,12 +284,19 @@ impl Condition {
     /// Reports an event, such as a dropped row. The problem ends once no event has occurred for
     /// [`DEGRADATION_QUIET`](crate::limits::DEGRADATION_QUIET).
     pub fn occurred(&self, level: Level, description: impl Display) {
-        self.report(Some(level), description.to_string(), Some(self.conditions.quiet_period));
+        self.report(Some(level), description.to_string(), None, Some(self.conditions.quiet_period));
+    }
+
+    /// Like [`occurred`](Condition::occurred), but logs `line` as
+    /// [`raise_with_log`](Condition::raise_with_log) does.
+    pub fn occurred_with_log(&self, level: Level, description: impl Display, line: impl Display) {
+        let quiet_period = Some(self.conditions.quiet_period);
+        self.report(Some(level), description.to_string(), Some(line.to_string()), quiet_period);
     }
 
     /// Like [`raise`](Condition::raise), for a problem whose start is logged elsewhere.
     pub(crate) fn raise_without_logging(&self, description: String) {
-        self.report(None, description, None);
+        self.report(None, description, None, None);
     }
 
     /// Reports that a [raised](Condition::raise) problem is over, and cancels a
@@ -298,13 +319,25 @@ impl Condition {
     }
 
     /// Starts or continues the problem. Its start is logged at `level`, or not at all if that is
-    /// `None`. See [`Entry::raise`] for `quiet_period`.
-    fn report(&self, level: Option<Level>, description: String, quiet_period: Option<Duration>) {
+    /// `None`. `line` is logged instead of the description. See [`Entry::raise`] for `quiet_period`.
+    fn report(
+        &self,
+        level: Option<Level>,
+        description: String,
+        line: Option<String>,
+        quiet_period: Option<Duration>,
+    ) {
         let now = self.conditions.clock.now();
         self.with_entry(|entry, lines| {
             entry.expire(now.elapsed, lines);
-            if entry.raise(description.clone(), now, quiet_period) {
-                lines.extend(level.map(|level| (level, description)));
+            let has_started = entry.raise(description.clone(), now, quiet_period);
+            // Only the log has the details, so it must follow a problem whose cause changes.
+            let is_outdated = entry.logged.as_ref().is_some_and(|(time, logged)| {
+                *logged != description && now.elapsed.saturating_sub(*time) >= DEGRADATION_QUIET
+            });
+            if has_started || (line.is_some() && is_outdated) {
+                entry.logged = Some((now.elapsed, description.clone()));
+                lines.extend(level.map(|level| (level, line.unwrap_or(description))));
             }
         });
     }

@@ -17,6 +17,7 @@ pub use crate::time::engine_clock::{SystemClock, unix_now};
 pub use crate::worst::{
     ActiveAlerts, DEFAULT_WORST_HANDOVER, DEFAULT_WORST_HOLD, Urgency, configure_worst,
 };
+pub use tachometer_kernel::sync::forking::{ResetInChild, reset_in_children};
 pub use tachometer_kernel::time::Instant;
 pub use tachometer_kernel::{HAS_THREADS, spawn_thread};
 pub use tachometer_model::error::spawn_error;

@@ -1,12 +1,14 @@
 //! The error type for failed polls.
 
 use std::fmt;
+use std::process::ExitStatus;
 use std::time::Duration;
 
 /// The reason why a poll failed.
 ///
-/// The message describes what happened and, where possible, how to fix it. It contains no
-/// credentials, and shows only the scheme, host and port of a URL.
+/// The message describes what happened and, where possible, how to fix it. It shows only the scheme,
+/// host and port of a URL, but it can quote the source. So it is only logged, and labels and health
+/// reports have just the kind of failure, with its status, line number or limit.
 #[derive(Clone, PartialEq)]
 #[non_exhaustive]
 pub enum SourceError {
@@ -47,7 +49,14 @@ pub enum SourceError {
         /// The input that was found and what was expected. For JSON, this includes the path.
         reason: String,
     },
-    /// A command exited with an error, or a custom source reported a failure.
+    /// A command ended with a status other than 0.
+    Exited {
+        /// How the command ended.
+        status: ExitStatus,
+        /// The last line of its standard error that is not blank, shortened and escaped.
+        last_line: Option<String>,
+    },
+    /// A failure that no other variant describes, such as that of a custom source.
     Failed {
         /// The error message.
         reason: String,
@@ -76,8 +85,24 @@ impl SourceError {
             SourceError::TooLarge { .. } => "too_large",
             SourceError::TooManySeries { .. } => "too_many_series",
             SourceError::Malformed { .. } => "malformed",
-            SourceError::Failed { .. } => "failed",
+            SourceError::Exited { .. } | SourceError::Failed { .. } => "failed",
             SourceError::Panicked => "panicked",
+        }
+    }
+
+    /// Describes the error for labels and health reports, without any text from the source.
+    pub(crate) fn summary(&self) -> String {
+        match self {
+            SourceError::Unreachable { .. } => "the source cannot be reached".to_owned(),
+            SourceError::Malformed { line: Some(line), .. } => format!("line {line} is invalid"),
+            SourceError::Malformed { line: None, .. } => "the response is invalid".to_owned(),
+            SourceError::Exited { status, .. } => format!("the command ended with {status}"),
+            SourceError::Failed { .. } => "the poll failed".to_owned(),
+            SourceError::TimedOut { .. }
+            | SourceError::Denied { .. }
+            | SourceError::TooLarge { .. }
+            | SourceError::TooManySeries { .. }
+            | SourceError::Panicked => self.to_string(),
         }
     }
 }
@@ -93,6 +118,10 @@ impl fmt::Display for SourceError {
             | SourceError::Malformed { line: None, reason } => f.write_str(reason),
             SourceError::Malformed { line: Some(line), reason } => {
                 write!(f, "line {line}: {reason}")
+            }
+            SourceError::Exited { status, last_line } => {
+                write!(f, "the command ended with {status}")?;
+                last_line.iter().try_for_each(|line| write!(f, ": {line}"))
             }
             SourceError::Denied { status, advice } => {
                 write!(f, "the server responded with status {status}: {advice}")

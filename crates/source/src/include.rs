@@ -74,8 +74,9 @@ pub fn include<E: Display>(
         };
         match problem {
             Some(problem) => {
-                let message = format!("series of an included registry are left out: {problem}");
-                condition.raise(Level::Warn, message);
+                let effect = "series of an included registry are left out";
+                let line = format!("{effect}: {problem}");
+                condition.raise_with_log(Level::Warn, format_args!("{effect}; see the log"), line);
             }
             None => condition.clear(),
         }

@@ -37,7 +37,7 @@ tachometer_engine::bundle! {
         /// Failed polls, by reason.
         failures: Family<Counter, 2> = "failures_total",
             keys(["source", "reason"]), limit(MAX_SERIES * REASONS.len()), expire_after(SOURCE_SERIES_IDLE);
-        /// 1 while the last poll of a source failed or was partly invalid; a label has the error.
+        /// 1 while the last poll of a source failed or was partly invalid; a label has the kind of error.
         problem: Family<Gauge, 2> = "problem", keys(["source", "problem"]), limit(MAX_SERIES);
         /// Dropped series and unparsable families, by reason.
         left_out: Family<Counter, 2> = "left_out_total",
@@ -135,7 +135,9 @@ impl SourceMetrics {
     }
 
     /// Sets or clears the current problem.
-    pub(super) fn set_problem(&mut self, message: Option<&str>) {
+    pub(super) fn set_problem(&mut self, problem: Option<&SourceError>) {
+        let summary = problem.map(SourceError::summary);
+        let message = summary.as_deref();
         if self.problem.as_ref().map(|(current, _)| current.as_str()) != message {
             self.problem = message.map(|message| {
                 let truncated = truncate(message, MAX_LABEL_VALUE_BYTES);

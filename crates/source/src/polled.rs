@@ -394,22 +394,27 @@ impl State {
 
         if let Some(metrics) = &mut self.metrics {
             metrics.record_poll(took, error);
-            metrics.set_problem(self.status.problem.as_deref());
+            metrics.set_problem(problem);
         }
-        self.report_problems();
+        self.report_problems(problem);
     }
 
     /// Reports monitoring as degraded if the last poll failed or series were left out.
-    fn report_problems(&self) {
+    fn report_problems(&self, problem: Option<&SourceError>) {
         let Some(condition) = &self.condition else { return };
-        let SourceStatus { name, problem, left_out, .. } = &self.status;
+        let SourceStatus { name, left_out, .. } = &self.status;
         match (problem, left_out.first()) {
-            (Some(problem), _) => {
-                condition.raise(Level::Warn, format_args!("source {name:?}: {problem}"));
-            }
+            (Some(problem), _) => condition.raise_with_log(
+                Level::Warn,
+                format_args!("source {name:?}: {}; see the log", problem.summary()),
+                format_args!("source {name:?}: {problem}"),
+            ),
             (None, Some((count, reason))) => {
-                let message = format!("source {name:?}: {count} series left out: {reason}");
-                condition.raise(Level::Warn, message);
+                condition.raise_with_log(
+                    Level::Warn,
+                    format_args!("source {name:?}: {count} series left out; see the log"),
+                    format_args!("source {name:?}: {count} series left out: {reason}"),
+                );
             }
             (None, None) => condition.clear(),
         }

@@ -29,8 +29,12 @@ impl LeftOutReporter {
             };
             let recovery_message = format!("target {name}: series are no longer left out");
             let new_condition = || registry_condition(registry, Part::Source, recovery_message);
-            let message = format!("target {name}: {count} series left out: {reason}");
-            self.0.entry(name.clone()).or_insert_with(new_condition).raise(Level::Warn, message);
+            let effect = format!("target {name}: {count} series left out");
+            self.0.entry(name.clone()).or_insert_with(new_condition).raise_with_log(
+                Level::Warn,
+                format_args!("{effect}; see the log"),
+                format_args!("{effect}: {reason}"),
+            );
         }
     }
 }

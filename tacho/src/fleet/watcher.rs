@@ -250,8 +250,9 @@ impl Watcher {
         match &result {
             Ok(()) => self.refusal.clear(),
             Err(error) => {
-                let message = format!("the last change of the configuration was refused: {error}");
-                self.refusal.raise(Level::Warn, message);
+                let effect = "the last change of the configuration was refused";
+                let description = format!("{effect}; see the log");
+                self.refusal.raise_with_log(Level::Warn, description, format!("{effect}: {error}"));
             }
         }
         let count = self.context.active_targets.len();

@@ -3,7 +3,6 @@
 
 use super::metrics::CheckMetrics;
 use super::report::{CheckReport, HealthState, Issue, Threshold, truncate_text};
-use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 use tachometer_engine::Moment;
@@ -81,16 +80,8 @@ pub(super) type CheckFn = Box<dyn FnMut() -> CheckOutcome + Send>;
 pub(super) fn call_check(call: &mut CheckFn) -> (CheckOutcome, bool) {
     match catch_unwind(AssertUnwindSafe(call)) {
         Ok(outcome) => (outcome, false),
-        Err(panic) => {
-            let what = format!("the check panicked: {}", panic_message(&*panic));
-            (CheckOutcome::failing(what), true)
-        }
+        Err(_) => (CheckOutcome::failing("the check panicked; see the panic message"), true),
     }
-}
-
-fn panic_message(panic: &(dyn Any + Send)) -> &str {
-    let owned = panic.downcast_ref::<String>().map(String::as_str);
-    owned.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("no panic message")
 }
 
 /// A call that has not returned yet.

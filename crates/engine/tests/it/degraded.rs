@@ -34,6 +34,22 @@ fn log_lines_of(body: impl FnOnce()) -> Option<Vec<String>> {
 }
 
 #[test]
+fn details_are_only_logged_and_again_once_the_description_has_changed() {
+    let lines = log_lines_of(|| {
+        let (engine, clock) = start_engine();
+        let source = engine.handle().condition(Part::Source, "recovered");
+        source.raise_with_log(Level::Warn, "exit 1", "exit 1: first");
+        source.raise_with_log(Level::Warn, "exit 2", "exit 2: too soon");
+        clock.advance(DEGRADATION_QUIET);
+        source.raise_with_log(Level::Warn, "exit 1", "exit 1: as before");
+        source.raise_with_log(Level::Warn, "exit 3", "exit 3: changed");
+        assert_eq!(problems(&engine), ["exit 3"]);
+    });
+    let Some(lines) = lines else { return };
+    assert_eq!(lines, ["exit 1: first", "exit 3: changed"]);
+}
+
+#[test]
 fn a_problem_is_logged_at_its_start_and_end_and_listed_in_between() {
     let lines = log_lines_of(|| {
         let (engine, clock) = start_engine();

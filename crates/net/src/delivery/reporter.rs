@@ -112,12 +112,15 @@ impl<F: LabelEnum + From<Reason>, D: LabelEnum> Reporter<F, D> {
             Outcome::Failed { reason, message, .. } => {
                 let LogPhrases { failing, retrying, .. } = self.phrases;
                 let warning = format!("{}{failing}: {message}; {retrying}", self.endpoint);
-                self.failure_condition.raise(Level::Warn, warning);
+                let kind = F::VALUES[F::from(*reason).index()];
+                let description =
+                    format!("{}{failing}: an attempt failed ({kind}); {retrying}", self.endpoint);
+                self.failure_condition.raise_with_log(Level::Warn, description, warning);
                 self.count_failure(F::from(*reason), message);
             }
             Outcome::Resend { message } => self.count_failure(F::from(Reason::Refused), message),
             Outcome::Dropped { reason, message } => {
-                self.log_data_loss(message);
+                self.log_rejection(message);
                 self.count_failure(F::from(*reason), message);
             }
         }
@@ -139,7 +142,20 @@ impl<F: LabelEnum + From<Reason>, D: LabelEnum> Reporter<F, D> {
         }
     }
 
-    /// Logs that items are dropped because of `cause`.
+    /// Logs that items are dropped, with a `message` that may quote the endpoint or an error. Health
+    /// reports omit it.
+    pub fn log_rejection(&self, message: impl Display) {
+        let loss = format!("{}: {} dropped", self.endpoint, self.phrases.items_are);
+        let description = format!("{loss}: an attempt failed for good; see the log");
+        self.loss_condition.occurred_with_log(
+            Level::Error,
+            description,
+            format_args!("{loss}: {message}"),
+        );
+    }
+
+    /// Logs that items are dropped because of `cause`. Health reports show it, so it must quote
+    /// neither the endpoint nor an error.
     pub fn log_data_loss(&self, cause: impl Display) {
         let message = format!("{}: {} dropped: {cause}", self.endpoint, self.phrases.items_are);
         self.loss_condition.occurred(Level::Error, message);

@@ -120,7 +120,7 @@ impl TargetState {
         }
         if rejected > 0 {
             self.has_lost_data = true;
-            self.reporter.log_data_loss(format_args!("it rejected {rejected} points: {message}"));
+            self.reporter.log_rejection(format_args!("it rejected {rejected} points: {message}"));
         }
         self.last_rejection = Some(message);
     }

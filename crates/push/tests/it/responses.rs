@@ -26,6 +26,25 @@ fn status_after(response: &str, target: impl FnOnce(String) -> Target) -> Target
 }
 
 #[test]
+fn health_reports_omit_what_the_server_says() {
+    use tachometer_engine::runtime::EngineExt as _;
+    for status in [400, 503] {
+        let node = Node::new();
+        let response = format!("HTTP/1.1 {status} No\r\nContent-Length: 7\r\n\r\nhunter2");
+        let server =
+            FakeServer::with_handler("127.0.0.1:0", move |_, stream| send_text(stream, &response));
+        let pusher = start(&node, text_target(server.url()));
+        node.step(&pusher);
+        wait_until("an error", || pusher.status()[0].last_error.is_some());
+        assert!(pusher.status()[0].last_error.as_ref().unwrap().contains("hunter2"));
+        let problems = format!("{:?}", node.engine.handle().degradations());
+        assert!(problems.contains("push target") && !problems.contains("hunter2"), "{problems}");
+        // Drop in the background, because the final flush keeps retrying.
+        std::thread::spawn(move || drop((pusher, node, server)));
+    }
+}
+
+#[test]
 fn success_status_confirms_delivery_regardless_of_the_rest_of_the_response() {
     for response in [
         "HTTP/1.1 204 No Content\r\n\r\n",

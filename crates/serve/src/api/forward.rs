@@ -1,4 +1,5 @@
-//! Validates API calls, forwards them to a backend, and passes its responses through unchanged.
+//! Validates API calls, forwards them to a backend, and passes its results through unchanged,
+//! as well as its reasons for rejecting a query. The text of any other failure is only logged.
 //!
 //! A backend is a remote server that implements the Prometheus API. Only the standard parameters of
 //! that API are forwarded, so clients cannot set a tenant or a data source; only the operator can.
@@ -115,21 +116,13 @@ pub(super) fn send(
     match backend.fetch(&call.path, &parameters, timeout, check) {
         Ok(body) => Ok(Some(Reply::json(Code::Ok, body))),
         Err(failure) => match (failure.error, failure.body) {
-            (BackendError::Answered { status, .. }, Some(body)) => {
-                Ok(Some(Reply::json(closest_code(status), body)))
+            (BackendError::Answered { status: 400, .. }, Some(body)) => {
+                Ok(Some(Reply::json(Code::BadRequest, body)))
             }
-            (error, _) => Err(ApiError::new(error.transport_kind(), error)),
+            (error, Some(body)) if error.rejects_query() => {
+                Ok(Some(Reply::json(Code::Unprocessable, body)))
+            }
+            (error, _) => Err(ApiError::new(error.fixed_kind(), error.for_clients())),
         },
-    }
-}
-
-/// Maps a backend's error status to the closest one that the listener supports.
-fn closest_code(status: u16) -> Code {
-    match status {
-        400 => Code::BadRequest,
-        404 => Code::NotFound,
-        500 => Code::Internal,
-        429 | 501.. => Code::Unavailable,
-        _ => Code::Unprocessable,
     }
 }

@@ -51,7 +51,10 @@ fn fetch(backend: &Backend, path: &str, form: &[(&str, &str)]) -> Value {
         Ok(data) => return data,
         // This server evaluates no rules.
         Err(BackendError::Denied { status: 404 | 405, .. }) => {}
-        Err(error) => warn(|| format!("the backend's rules and alerts are missing: {error}")),
+        Err(error) => {
+            let reason = error.for_clients();
+            warn(|| format!("the backend's rules and alerts are missing: {reason}"));
+        }
     }
     json!({})
 }

@@ -1,8 +1,11 @@
 //! Errors from requests to a backend.
 
 use std::fmt;
-use std::time::Duration;
+use std::time::{Duration, Instant};
+use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_query::QueryError;
+use tachometer_support::input::text::first_chars;
+use tachometer_support::sync::ForkLock;
 
 /// An error from a request to a backend. Its message describes the failure and how to resolve it.
 #[derive(Clone, PartialEq, Eq)]
@@ -66,13 +69,41 @@ impl BackendError {
     pub fn kind(&self) -> &str {
         match self {
             BackendError::Answered { kind, .. } => kind,
-            _ => self.transport_kind(),
+            _ => self.fixed_kind(),
         }
     }
 
-    /// Like `kind`, but returns `unavailable` instead of an error type that the backend reported.
-    pub(crate) fn transport_kind(&self) -> &'static str {
+    /// Returns a message that may be shown to the clients of a listener. If the full message quotes
+    /// the server, it is logged instead, because a server's errors can contain secrets.
+    ///
+    /// The reason for rejecting a query (status 400 or 422) is kept, because it is the answer to
+    /// that query.
+    pub fn for_clients(&self) -> String {
         match self {
+            BackendError::Malformed { address, .. } => {
+                log_server_text(&self.to_string());
+                format!("{address} did not send a Prometheus API response; see the log")
+            }
+            BackendError::Answered { status, .. } if !self.rejects_query() => {
+                let summary = format!("the backend responded with status {status}");
+                log_server_text(&format!("{summary}: {self}"));
+                format!("{summary}; see the log")
+            }
+            _ => self.to_string(),
+        }
+    }
+
+    /// Whether the backend found the query invalid, or could not evaluate it.
+    pub(crate) fn rejects_query(&self) -> bool {
+        matches!(self, BackendError::Answered { status: 400 | 422, .. })
+    }
+
+    /// Like `kind`, but chooses from a fixed set instead of repeating the backend's text.
+    pub(crate) fn fixed_kind(&self) -> &'static str {
+        match self {
+            BackendError::Answered { kind, .. } if kind == "timeout" => "timeout",
+            BackendError::Answered { status: 404, .. } => "not_found",
+            BackendError::Answered { status: 500, .. } => "internal",
             BackendError::TimedOut { .. } => "timeout",
             BackendError::TooLarge { .. } => "execution",
             BackendError::Malformed { .. } => "internal",
@@ -115,9 +146,32 @@ tachometer_engine::debug! { BackendError as text }
 
 impl std::error::Error for BackendError {}
 
+/// The most characters that [`log_server_text`] logs.
+const MAX_LOGGED_CHARS: usize = 1_000;
+/// The least time between two lines of [`log_server_text`], and between two that are the same.
+const LOG_GAP: Duration = Duration::from_secs(10);
+const REPEAT_GAP: Duration = Duration::from_secs(600);
+
+/// Logs a line that quotes a backend. Most are skipped while requests keep failing, so that clients
+/// cannot flood the log.
+#[doc(hidden)]
+pub fn log_server_text(line: &str) {
+    static LAST: ForkLock<Option<(Instant, String)>> = ForkLock::new(None);
+    let line = first_chars(line, MAX_LOGGED_CHARS);
+    let mut last = LAST.lock();
+    let is_recent = |(time, text): &(Instant, String)| {
+        time.elapsed() < if text == line { REPEAT_GAP } else { LOG_GAP }
+    };
+    if !last.as_ref().is_some_and(is_recent) {
+        *last = Some((Instant::now(), line.to_owned()));
+        drop(last);
+        log_message(Level::Warn, line);
+    }
+}
+
 impl From<BackendError> for QueryError {
     fn from(error: BackendError) -> QueryError {
-        let reason = error.to_string();
+        let reason = error.for_clients();
         match (&error, error.kind()) {
             (BackendError::TimedOut { limit, .. }, _) => {
                 QueryError::TimedOut { limit_ms: limit.as_millis() as u64 }

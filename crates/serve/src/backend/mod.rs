@@ -40,7 +40,7 @@ mod spacing;
 
 pub use builder::BackendBuilder;
 pub(crate) use client::describe_body;
-pub use error::BackendError;
+pub use error::{BackendError, log_server_text};
 
 use client::Server;
 use std::fmt;

@@ -112,8 +112,9 @@ impl Backend {
         match result? {
             (result, None) => Ok(result),
             (_, Some(warning)) => {
-                let reason = format!("{} returned a partial result: {warning}", self.address());
-                Err(QueryError::Unavailable { reason })
+                let summary = format!("{} returned a partial result", self.address());
+                super::log_server_text(&format!("{summary}: {warning}"));
+                Err(QueryError::Unavailable { reason: format!("{summary}; see the log") })
             }
         }
     }

@@ -145,8 +145,7 @@ fn check_status(status: io::Result<ExitStatus>, stderr_tail: &[u8]) -> Result<()
     if !status.success() {
         let stderr_tail = String::from_utf8_lossy(stderr_tail);
         let line = stderr_tail.lines().rfind(|line| !line.trim().is_empty());
-        let line = line.map_or(String::new(), |line| format!(": {}", sanitize_message(line)));
-        return Err(SourceError::failed(format!("the command ended with {status}{line}")));
+        return Err(SourceError::Exited { status, last_line: line.map(sanitize_message) });
     }
     Ok(())
 }

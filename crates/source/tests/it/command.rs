@@ -76,6 +76,30 @@ fn errors_describe_the_failure() {
 }
 
 #[test]
+fn what_a_failing_command_prints_is_only_logged() {
+    use tachometer_engine::runtime::EngineExt as _;
+    let stderr = test_support::process::isolated_stderr(|| {
+        for (text, problem) in [
+            ("echo postgres://u:hunter2@db >&2; exit 2", "the command ended with exit status: 2"),
+            ("echo 'password hunter2'", "line 1 is invalid"),
+        ] {
+            let fixture = crate::Fixture::with_own_metrics();
+            fixture.add(script(text));
+            fixture.sources.poll_all();
+            fixture.engine.refresh();
+            let exposition = fixture.exposition();
+            assert!(exposition.contains(&format!("problem=\"{problem}\"")), "{exposition}");
+            assert!(!exposition.contains("hunter2"), "{exposition}");
+            let degradation = fixture.engine.handle().degradations().remove(0);
+            assert_eq!(degradation.what, format!("source \"script\": {problem}; see the log"));
+        }
+    });
+    let Some(stderr) = stderr else { return };
+    assert!(stderr.contains("exit status: 2: postgres://u:hunter2@db"), "{stderr}");
+    assert!(stderr.contains("line 1: expected a number, found \"hunter2\""), "{stderr}");
+}
+
+#[test]
 fn ignoring_sigchld_is_not_reported_as_a_timeout() {
     test_support::run_isolated(|| {
         // SAFETY: no handler is installed.

@@ -232,7 +232,7 @@ fn invalid_line_drops_its_family_and_is_reported() {
          # TYPE wait histogram\nwait_sum 1\nwait_bucket{le=\"x\"} 2\n",
     );
     // The families `backup` and `wait` each have an invalid line. Only the first error is reported.
-    let problem = "line 4: expected a number, found \\\"age\\\"";
+    let problem = "line 4 is invalid";
     for line in [
         "requests_total{source=\"node\"} 5",
         "queue{source=\"node\"} 7",
@@ -245,6 +245,6 @@ fn invalid_line_drops_its_family_and_is_reported() {
     let status = fixture.sources.status().remove(0);
     let left_out = (2, "line 4: expected a number, found \"age\"".to_owned());
     assert_eq!((status.up, status.left_out), (true, vec![left_out]));
-    assert!(scrape("up\n").contains("problem=\"line 1: expected a value"));
+    assert!(scrape("up\n").contains("problem=\"line 1 is invalid"));
     assert!(!scrape("up 1\n").contains("tachometer_source_problem{"));
 }

@@ -170,7 +170,7 @@ fn conflict_or_failure_drops_only_the_affected_series() {
 #[test]
 fn a_conflict_or_a_failure_degrades_monitoring() {
     let cases = [
-        (None, "series of an included registry are left out: on purpose"),
+        (None, "series of an included registry are left out; see the log"),
         (Some("broken{ 1\n"), "series of an included registry are left out"),
         (Some("own_total 9\n"), "a series is omitted from snapshots"),
     ];

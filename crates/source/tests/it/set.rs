@@ -476,7 +476,7 @@ fn a_source_degrades_monitoring_until_it_recovers_or_is_removed() {
     fixture.add(source);
     fixture.sources.poll_all();
     let [failed] = &problems()[..] else { panic!("one problem") };
-    assert!(failed.starts_with("source \"tank\": ") && failed.contains("no samples"), "{failed}");
+    assert_eq!(failed, "source \"tank\": the poll failed; see the log");
     *next.lock().unwrap() = Some(level(1.0));
     fixture.sources.poll_all();
     assert_eq!(problems(), [""; 0]);
@@ -488,7 +488,7 @@ fn a_source_degrades_monitoring_until_it_recovers_or_is_removed() {
         .push(Sample::number([("a", &*long)], 1.0));
     *next.lock().unwrap() = Some(samples);
     fixture.sources.poll_all();
-    assert!(problems()[0].starts_with("source \"tank\": 1 series left out: "), "{:?}", problems());
+    assert_eq!(problems(), ["source \"tank\": 1 series left out; see the log"]);
     fixture.sources.remove("tank");
     assert_eq!(problems(), [""; 0]);
 }

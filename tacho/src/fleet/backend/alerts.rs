@@ -61,7 +61,7 @@ pub(super) fn check(backend: &Backend) -> CheckOutcome {
 }
 
 fn fetch(backend: &Backend) -> Result<Vec<Value>, String> {
-    match backend.get("/api/v1/alerts", &[]).map_err(|error| error.to_string())? {
+    match backend.get("/api/v1/alerts", &[]).map_err(|error| error.for_clients())? {
         (200, body) => {
             let mut response: Value = serde_json::from_str(&body).unwrap_or_default();
             match response.pointer_mut("/data/alerts").map(Value::take) {

@@ -149,7 +149,8 @@ impl Watched {
         if let Some(notice) = mirror.exceeded_limit().filter(|_| was_within_limit) {
             crate::terminal::log_line(notice);
         }
-        self.guarded.set_failure(time.as_ref().err().map(ToString::to_string));
+        let time = time.map_err(|error| error.for_clients());
+        self.guarded.set_failure(time.as_ref().err().cloned());
         let time_ms = match time {
             Ok(time_ms) => time_ms,
             Err(error) => {
@@ -199,7 +200,11 @@ impl Watched {
     fn blindness(&self) -> Option<String> {
         let missing = Some(self.contents().missing.join(", ")).filter(|names| !names.is_empty());
         let missing = missing.map(|names| format!("{} lacks {names} for a node", self.address()));
-        self.guarded.mirror.partial().or(self.listing_error.lock().clone()).or(missing)
+        let partial = self.guarded.mirror.partial().map(|line| {
+            tachometer::backend::log_server_text(&line);
+            format!("{} returned a partial result; see the log", self.address())
+        });
+        partial.or(self.listing_error.lock().clone()).or(missing)
     }
 }
 

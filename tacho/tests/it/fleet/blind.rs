@@ -71,7 +71,7 @@ fn partial_results_fire_alerts_and_resolve_none() {
         }
     });
     let fleet = reading_without_timeout(&thanos);
-    wait_for_warning(&fleet, "a store is down");
+    wait_for_warning(&fleet, "returned a partial result; see the log");
     wait_for_alert(&fleet, "FleetBlind");
     wait_for_firing(&fleet, "RaftFollowerSilent");
 

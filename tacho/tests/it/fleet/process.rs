@@ -141,10 +141,10 @@ fn invalid_lines_are_reported_and_valid_ones_stored() {
     let (mut process, fleet) = start_fleet(&["--target", &target]);
     process.wait_for_line("target pages: line 3: expected a number, found \"age\"");
     wait_for_number(&fleet, "energy_kwh_total", 0.37);
-    wait_for_number(&fleet, "tachometer_source_problem{problem=~\"line 3: .*\"}", 1.0);
+    wait_for_number(&fleet, "tachometer_source_problem{problem=\"line 3 is invalid\"}", 1.0);
     wait_until("the alert is there", || {
         let (_, alerts) = get_json(&fleet, "/api/v1/alerts");
-        alerts.to_string().contains("pages: line 3: expected a number")
+        alerts.to_string().contains("pages: line 3 is invalid")
     });
 }
 

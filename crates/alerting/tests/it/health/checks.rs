@@ -119,16 +119,15 @@ fn panicking_check_is_counted_and_fails_its_component() {
         .check("ledger", "panics", SHORT_INTERVAL, NEVER, panics)
         .start(&engine)
         .unwrap();
-    let payloads: [(Box<dyn std::any::Any + Send>, &str); 3] = [
-        (Box::new("on purpose"), "on purpose"),
-        (Box::new("once \"again\"".to_owned()), "once \"again\""),
-        (Box::new(7), "no panic message"),
-    ];
-    for (payload, expected) in payloads {
+    let payloads: [Box<dyn std::any::Any + Send>; 3] =
+        [Box::new("on purpose"), Box::new("once \"again\"".to_owned()), Box::new(7)];
+    for (count, payload) in (1..).zip(payloads) {
         send.send(payload).unwrap();
-        let expected = format!("the check panicked: {expected}");
-        let report =
-            wait_for_report(&health, |report| issue_texts(report, "ledger") == [expected.as_str()]);
+        // The message may contain a secret, so only the panic hook reports it.
+        let report = wait_for_report(&health, |report| {
+            issue_texts(report, "ledger") == ["the check panicked; see the panic message"]
+                && component_of(report, "ledger").checks[0].panics == count
+        });
         assert_eq!(component_of(&report, "ledger").state, Failing);
     }
     let snapshot = engine.refresh();

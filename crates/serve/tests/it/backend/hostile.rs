@@ -42,17 +42,17 @@ fn unexpected_responses_become_api_errors() {
     // the error type, a part of the error message, and the outcome under which it counts the call.
     let cases = [
         (http_response("200 OK", SUCCESS), 200, "", "", "answered"),
-        (http_response("200 OK", html), 500, "internal", "Bad gateway, says", "malformed"),
-        (http_response("200 OK", ""), 500, "internal", "with an empty body", "malformed"),
+        (http_response("200 OK", html), 500, "internal", "see the log", "malformed"),
+        (http_response("200 OK", ""), 500, "internal", "see the log", "malformed"),
         (http_response("200 OK", list), 500, "internal", "API", "malformed"),
         (http_response("200 OK", &error("bad_data")), 500, "internal", "API", "malformed"),
         (http_response("200 OK", &SUCCESS[..60]), 500, "internal", "API", "malformed"),
-        (http_response("500 Oops", "out of memory"), 500, "internal", "out of memory", "malformed"),
+        (http_response("500 Oops", "out of memory"), 500, "internal", "see the log", "malformed"),
         (
             http_response("500 Oops", &error("internal")),
             500,
             "internal",
-            "the backend's message",
+            "status 500; see the log",
             "error",
         ),
         (
@@ -65,15 +65,15 @@ fn unexpected_responses_become_api_errors() {
         (
             http_response("429 No", &error("too_many_requests")),
             503,
-            "too_many_requests",
-            "the backend's message",
+            "unavailable",
+            "status 429; see the log",
             "error",
         ),
         (
             http_response("418 No", &error("teapot")),
-            422,
-            "teapot",
-            "the backend's message",
+            503,
+            "unavailable",
+            "status 418; see the log",
             "error",
         ),
         (http_response("429 No", "slower"), 503, "unavailable", "limiting the rate", "denied"),
@@ -131,6 +131,37 @@ fn unexpected_responses_become_api_errors() {
         3,
         "aggregation requests metadata and then samples"
     );
+}
+
+#[test]
+fn the_text_of_a_failure_is_logged_once_and_reaches_no_client() {
+    let stderr = test_support::process::isolated_stderr(|| {
+        let error = r#"{"status":"error","errorType":"hunter2","error":"postgres://u:hunter2@db"}"#;
+        for response in [
+            http_response("500 Oops", error),
+            http_response("503 Oops", error),
+            http_response("500 Oops", "hunter2"),
+            http_response("200 OK", "<title>hunter2</title>"),
+            http_response("200 OK", r#"{"status":"hunter2"}"#),
+        ] {
+            let fake = FakeServer::with_handler("127.0.0.1:0", move |_, stream| {
+                send_text(stream, &response)
+            });
+            let proxy = Proxy::for_address(fake.address);
+            for target in [
+                "/api/v1/query?query=1",
+                "/api/v1/rules",
+                "/api/v1/heatmap?query=a&start=0&end=10&step=1",
+                "/api/v1/live?stream=false&query=a",
+                "/metrics/aggregated",
+            ] {
+                let body = proxy.get(target).1;
+                assert!(!body.contains("hunter2"), "{target}: {body}");
+            }
+        }
+    });
+    let Some(stderr) = stderr else { return };
+    assert_eq!(stderr.matches("status 500: postgres://u:hunter2@db").count(), 1, "{stderr}");
 }
 
 #[test]
