@@ -113,17 +113,14 @@ fn the_metrics_of_promoted_groups_are_not_missed_but_a_misspelt_one_is() {
 fn rows_need_the_credentials_of_the_listener() {
     let file = config_file("rows-token", "listener.bearer_tokens = ['secret']");
     let monitor = manual_builder(&Registry::new()).0.config_file(file).start().unwrap();
-    for path in ["/api/v1/groups", "/page/groups"] {
-        assert_eq!(get(monitor.listener().unwrap().local_addr(), path).status, 401);
-    }
+    assert_eq!(get(monitor.listener().unwrap().local_addr(), "/api/v1/groups").status, 401);
 }
 
 #[test]
-fn a_program_keeps_its_own_route_and_the_dashboard_its_rows() {
+fn a_program_cannot_replace_the_route() {
     let mut monitor = manual_builder(&Registry::new()).0.start_without_listener().unwrap();
-    monitor
+    let error = monitor
         .listen(|it| it.endpoint("/api/v1/groups", |_| Ok(EndpointAnswer::json("7".to_owned()))))
-        .unwrap();
-    assert_eq!(body(&monitor, "/api/v1/groups"), "7");
-    assert!(body(&monitor, "/page/groups").contains(r#""total":0"#));
+        .unwrap_err();
+    assert!(format!("{error:?}").contains("is a built-in route"), "{error:?}");
 }

@@ -130,7 +130,7 @@ export class GroupTable {
     this.restsUntil = Infinity;
     try {
       const search = { name: this.input.value.trim(), condition: this.condition, limit: LIMIT };
-      const [{ result }, found] = await Promise.all([ask("query", { query: QUERY, time: this.now }, signal), ask("page/groups", search, signal)]);
+      const [{ result }, found] = await Promise.all([ask("query", { query: QUERY, time: this.now }, signal), ask("groups", search, signal)]);
       const buttons = () => [...this.element.querySelectorAll("button")];
       const focused = buttons().find((button) => button === document.activeElement);
       this.showCounts(result, found.total > 0);

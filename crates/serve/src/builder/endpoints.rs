@@ -88,7 +88,6 @@ impl ListenerBuilder {
     /// [`MAX_HTTP_ENDPOINTS`](tachometer_support::limits::MAX_HTTP_ENDPOINTS) endpoints, or if a
     /// path is reserved. The listener reserves its built-in paths such as `/metrics` and `/health`,
     /// everything below `/page/`, and the paths below `/api/v1/` that any of its features serves.
-    /// Only `/api/v1/groups` can be replaced.
     ///
     /// ```
     /// use tachometer::serve::{EndpointAnswer, EndpointError};

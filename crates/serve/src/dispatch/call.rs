@@ -41,8 +41,7 @@ impl Endpoint {
             "/api/v1/metadata" => Endpoint::Metadata,
             "/api/v1/query_exemplars" => Endpoint::Exemplars,
             "/api/v1/slowest" => Endpoint::Slowest,
-            // The dashboard uses the second path, which an application cannot replace.
-            "/api/v1/groups" | "/page/groups" => Endpoint::Groups,
+            "/api/v1/groups" => Endpoint::Groups,
             "/api/v1/format_query" => Endpoint::FormatQuery,
             "/api/v1/parse_query" => Endpoint::ParseQuery,
             "/api/v1/status/buildinfo" => Endpoint::BuildInfo,

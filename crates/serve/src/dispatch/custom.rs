@@ -122,8 +122,7 @@ impl CustomEndpoints {
         }
 
         let is_reserved = RESERVED_PATHS.contains(&&*path) || path.starts_with("/page/");
-        // Released programs may have their own `/api/v1/groups`, which then takes precedence.
-        if is_reserved || Endpoint::from_path(&path).is_some_and(|it| it != Endpoint::Groups) {
+        if is_reserved || Endpoint::from_path(&path).is_some() {
             return invalid(format!("{path} is a built-in route of the listener"));
         }
         if self.contains(&path) {
