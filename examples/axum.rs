@@ -3,6 +3,7 @@
 //! optional argument sets the address to listen on.
 
 use axum::{Router, routing::get};
+use std::net::SocketAddr;
 use tachometer::facade::tower::HttpLayer;
 use tachometer::{Counter, Engine, Histogram, Listener, Registry, Unit};
 
@@ -26,6 +27,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
 
     let listener = tokio::net::TcpListener::bind(&address).await?;
     println!("http://{}/internal/metrics", listener.local_addr()?);
-    axum::serve(listener, app).await?;
+    // With the clients' addresses, the router can give this machine more than the metrics and health.
+    axum::serve(listener, app.into_make_service_with_connect_info::<SocketAddr>()).await?;
     Ok(())
 }

@@ -13,7 +13,8 @@
 //!
 //! | Variables | Effect |
 //! |---|---|
-//! | `TACHOMETER_LISTENER_ADDRESS=0.0.0.0:9464` | Accepts connections from other machines. |
+//! | `TACHOMETER_LISTENER_ADDRESS=0.0.0.0:9464` | Lets other machines scrape it. |
+//! | `TACHOMETER_LISTENER_ALLOW=10.0.0.0/8` | Admits only that network, and gives it the dashboard too. |
 //! | `TACHOMETER_HISTORY_DIRECTORY=DIRECTORY` | Persists the history. `tacho open DIRECTORY` shows it, even after a crash. |
 //! | `TACHOMETER_NOTIFY_HOOK_TYPE=webhook`, `TACHOMETER_NOTIFY_HOOK_URLS='["URL"]'` | Posts alerts to a webhook instead of logging them. |
 //! | `TACHOMETER_TARGETS_OTEL_TYPE=otlp`, `TACHOMETER_TARGETS_OTEL_URL=URL` | Sends the metrics to an OpenTelemetry collector. |

@@ -139,7 +139,8 @@ pub fn explain_error(url: &str, error: &BackendError) -> anyhow::Error {
             "{url} did not respond within {}\nQuery fewer series or a shorter range, or raise --timeout.",
             humantime::format_duration(*limit)
         ),
-        BackendError::Denied { status: 401 | 403, .. } => credentials_error(url),
+        BackendError::Denied { status: 401, .. } => credentials_error(url),
+        BackendError::Denied { status: 403, .. } => forbidden_error(url),
         BackendError::Denied { status: status @ (404 | 405), .. } => anyhow!(
             "{url} does not serve queries (status {status})\nCheck that the process keeps a \
              history and serves it (`ListenerBuilder::query`), and that the URL includes any path \
@@ -157,6 +158,15 @@ pub fn credentials_error(url: &str) -> anyhow::Error {
     anyhow!(
         "{url} requires credentials\nProvide a bearer token with --token-file or the variable {TOKEN_VARIABLE}, \
          a password with --user and --password-file, or a tenant with --header 'X-Scope-OrgID: NAME'."
+    )
+}
+
+/// Returns the error for a process or server that responds with status 403.
+pub fn forbidden_error(url: &str) -> anyhow::Error {
+    anyhow!(
+        "{}\nA tachometer listener without credentials answers another machine only if `allow` under \
+         [listener] has its network.",
+        credentials_error(url)
     )
 }
 

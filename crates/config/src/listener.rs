@@ -35,9 +35,12 @@ settings! {
         /// Whether to serve the dashboard at `/`, if the application answers queries. This has no
         /// effect without the `page` feature.
         pub page: bool = true,
-        /// The networks from which clients may connect, such as `10.0.0.0/8`. An empty list allows
-        /// all clients.
+        /// The networks from which clients may connect, such as `10.0.0.0/8`. With neither networks
+        /// nor credentials, other machines get only the metrics and the health summary.
         pub allow: Vec<String>,
+        /// The names under which browsers may open a listener without credentials, such as
+        /// `*.example.com`. IP addresses and names without a dot always work.
+        pub hosts: Vec<String>,
         /// User names and passwords for basic authentication.
         pub users: BTreeMap<String, Secret>,
         /// The accepted bearer tokens. Without tokens and users, no credentials are required.
@@ -243,6 +246,8 @@ impl ListenerConfig {
                 |error: InvalidNetwork| KeyError::at(&["listener", "allow"], error.to_string());
             builder = builder.allow(network.parse().map_err(invalid)?);
         }
+
+        builder = self.hosts.iter().fold(builder, |builder, name| builder.host(name));
 
         for (user, password) in &self.users {
             let invalid = |reason| KeyError::at(&["listener", "users", user], reason);

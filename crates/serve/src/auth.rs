@@ -23,11 +23,8 @@ impl Auth {
         !self.basic.is_empty() || !self.bearer.is_empty()
     }
 
-    /// Whether a request with this `Authorization` header is authorized.
+    /// Whether this `Authorization` header has one of the accepted credentials.
     pub(super) fn allows(&self, authorization: Option<&[u8]>) -> bool {
-        if !self.is_enabled() {
-            return true;
-        }
         let Some(header) = authorization.map(<[u8]>::trim_ascii) else { return false };
         let Some(space) = header.iter().position(|&byte| byte == b' ') else { return false };
         let (scheme, credentials) = (&header[..space], header[space..].trim_ascii());

@@ -2,16 +2,18 @@
 
 mod events;
 
+use crate::access::Peer;
 use crate::request::{self, Route};
 use crate::{Answer, ListenerBuilder, Responder};
 use axum::Router;
 use axum::body::{Body, Bytes};
-use axum::extract::{Request, State};
+use axum::extract::{ConnectInfo, Request, State};
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, StatusCode, header::HeaderName};
 use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::any;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use tachometer_engine::{Engine, Error};
 use tachometer_support::limits::MAX_HTTP_FORM_BYTES;
@@ -23,6 +25,12 @@ use tachometer_support::own_requests;
 /// The router serves `/metrics`, `/health`, `/stats` and `/`. A router created from a builder also
 /// serves the query and rule endpoints, if the builder has a query source or rules. Responses are
 /// produced with `spawn_blocking`, so they do not block the server.
+///
+/// Without credentials, only clients at a loopback address or in the
+/// [allow list](ListenerBuilder::allow) get more than `/metrics`, the health summary and
+/// `/api/v1/slowest`. The router knows their addresses only if it is served with
+/// `into_make_service_with_connect_info::<SocketAddr>()`. If the application authenticates clients
+/// itself, allow `0.0.0.0/0` and `::/0`.
 ///
 /// If the application needs `/` for itself, set [`ListenerBuilder::prefix`], call
 /// [`ListenerBuilder::router`] and [`merge`](axum::Router::merge) the result. Do not use `nest`,
@@ -49,10 +57,10 @@ pub fn router(engine: &Engine) -> Result<Router, Error> {
 }
 
 impl ListenerBuilder {
-    /// Like [`router`], but uses this builder's prefix, formats, credentials and
+    /// Like [`router`], but uses this builder's prefix, formats, credentials, allow list, names and
     /// [sums over labels](ListenerBuilder::sum_over).
     ///
-    /// Connection settings (limits, the allow list and TLS) do not apply. Configure them in the
+    /// Connection settings (limits and TLS) do not apply. Configure them in the
     /// application's server.
     ///
     /// Unless the endpoints must be part of your own server, prefer `tachometer::start`, which runs
@@ -140,10 +148,14 @@ async fn handle_request(State(responder): State<Responder>, request: Request) ->
 /// Determines which endpoint a request is for, and the label under which the request is counted.
 fn route(responder: &Responder, parts: &Parts) -> (request::RequestInfo, Route) {
     let headers = parts.headers.iter().map(|(name, value)| (name.as_str(), value.as_bytes()));
+    // HTTP/2 has no `Host` header.
+    let authority = parts.uri.authority().map(|authority| ("host", authority.host().as_bytes()));
+    let address = parts.extensions.get::<ConnectInfo<SocketAddr>>();
     let request = request::Request {
+        peer: address.map_or(Peer::Unknown, |address| Peer::at(address.0.ip(), None)),
         method: parts.method.as_str(),
         target: parts.uri.path_and_query().map_or("/", |target| target.as_str()),
-        headers: headers.collect(),
+        headers: headers.chain(authority).collect(),
     };
     request.route(&responder.service.config)
 }

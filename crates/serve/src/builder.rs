@@ -7,6 +7,7 @@ mod filter;
 
 #[cfg(doc)]
 use super::Listener;
+use super::access::is_host_pattern;
 #[cfg(feature = "promql")]
 use super::api::QueryConfig;
 use super::config::{Config, is_plain_path};
@@ -42,8 +43,6 @@ pub struct ListenerBuilder {
     pub(super) config: Config,
     #[cfg(feature = "promql")]
     pub(super) queries: QueryConfig,
-    /// The networks from which clients may connect. If the list is empty, any client may connect.
-    allow_list: Vec<Network>,
     /// The permissions of the Unix socket file. Defaults to `0o600`.
     socket_mode: Option<u32>,
     /// The paths of the certificate and of the private key.
@@ -186,12 +185,30 @@ impl ListenerBuilder {
 
     /// Adds `network` to the allow list. Can be called multiple times.
     ///
-    /// If the list is empty, all clients are accepted. Otherwise, connections from other addresses
-    /// are counted and closed before anything is read. The list does not apply to a Unix socket,
-    /// where the file's permissions control access.
+    /// With neither a list nor credentials, other machines get only `/metrics`, the health summary
+    /// and `/api/v1/slowest`. With a list, its clients get every route, and connections from other
+    /// addresses are counted and closed before anything is read. The list does not apply to a Unix
+    /// socket, where the file's permissions control access.
     pub fn allow(mut self, network: Network) -> Self {
-        self.allow_list.push(network);
+        self.config.access.networks.push(network);
         self
+    }
+
+    /// Adds a name under which browsers may open the listener, such as `node1.example.com` or
+    /// `*.example.com`. Can be called multiple times.
+    ///
+    /// Without credentials or TLS, a browser is refused under any other name that has a dot, to
+    /// prevent DNS rebinding. IP addresses and `localhost` always work, and so do scrapers.
+    pub fn host(mut self, name: &str) -> Self {
+        self.config.access.hosts.push(name.to_ascii_lowercase());
+        if is_host_pattern(name) {
+            return self;
+        }
+        let reason = format!(
+            "{name:?} is invalid; use a name without a scheme or port, such as node1.example.com or \
+             *.example.com"
+        );
+        self.keep_first_error(Err(Error::InvalidSetting { setting: "hosts", reason }))
     }
 
     /// Requires authentication, and accepts this user and password through HTTP Basic

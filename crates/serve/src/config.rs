@@ -1,5 +1,6 @@
 //! The settings of a listener.
 
+use crate::access::Access;
 use crate::assets::Asset;
 use crate::auth::Auth;
 use crate::dispatch::{CustomEndpoints, Endpoint};
@@ -29,6 +30,7 @@ pub(super) struct Config {
     /// The series and labels that a scrape omits.
     pub(super) filter: Filter,
     pub(super) auth: Auth,
+    pub(super) access: Access,
     pub(super) limits: Limits,
     pub(super) health: Option<Arc<dyn HealthProvider>>,
     pub(super) custom_endpoints: CustomEndpoints,

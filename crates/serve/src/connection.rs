@@ -35,6 +35,7 @@
 
 mod streams;
 
+use crate::access::Peer;
 use crate::dashboard::DashboardStream;
 use crate::dispatch::{ApiCall, ApiError, Queue};
 use crate::events::{EventStream, HEARTBEAT};
@@ -79,6 +80,7 @@ pub(crate) struct Connection<S: ?Sized = dyn Stream> {
     pub(crate) has_query: bool,
     pub(crate) outbox: Outbox,
     pub(crate) service: Arc<Service>,
+    peer: Peer,
     state: State,
     /// Bytes of the next request, and of any pipelined ones.
     input: Vec<u8>,
@@ -111,9 +113,10 @@ enum State {
 }
 
 impl<S: Stream + ?Sized> Connection<S> {
-    pub(crate) fn new(stream: Box<S>, now: Instant, service: Arc<Service>) -> Self {
+    pub(crate) fn new(stream: Box<S>, peer: Peer, now: Instant, service: Arc<Service>) -> Self {
         Connection {
             stream,
+            peer,
             deadline: now + service.config.limits.request_timeout,
             is_excess: false,
             request_info: RequestInfo::UNKNOWN,
@@ -298,7 +301,7 @@ impl<S: Stream + ?Sized> Connection<S> {
             // If the request's length is known, wait for all of it, so that the headers are not
             // parsed again for each part of the body. Otherwise, parse as soon as there is input.
             if self.input.len() >= self.request_len.unwrap_or(1) {
-                match parse(&self.input, &self.service.config) {
+                match parse(&self.input, self.peer, &self.service.config) {
                     Parsed::Complete { request_info, route, len } => {
                         self.input.drain(..len);
                         self.input.shrink_to(limits.header_bytes);

@@ -18,7 +18,7 @@ use crate::metrics::CloseReason;
 use crate::request::Route;
 use crate::scrape::ScrapeKey;
 use crate::service::Service;
-use crate::transport::{Encryption, Socket, Stream, aborted};
+use crate::transport::{Accepted, Encryption, Socket, aborted};
 use mio::{Events, Poll, Token, Waker};
 use std::collections::HashMap;
 use std::io::{self, ErrorKind};
@@ -78,7 +78,7 @@ impl Subscriber for Waker {
 
 impl EventLoop {
     pub(crate) fn new(
-        mut socket: Socket,
+        socket: Socket,
         encryption: Option<Encryption>,
         service: Service,
     ) -> io::Result<EventLoop> {
@@ -208,8 +208,8 @@ impl EventLoop {
             }
 
             let id = self.next_token;
-            let stream = match self.accept_stream(Token(id)) {
-                Ok(Some(stream)) => stream,
+            let (stream, peer) = match self.accept_stream(Token(id)) {
+                Ok(Some(accepted)) => accepted,
                 Ok(None) => {
                     self.service.metrics.record_closed(CloseReason::Network);
                     continue;
@@ -232,7 +232,7 @@ impl EventLoop {
                 }
             }
 
-            let mut connection = Connection::new(stream, now, self.service.clone());
+            let mut connection = Connection::new(stream, peer, now, self.service.clone());
             if is_excess {
                 connection.is_excess = true;
                 excess_ids.push(id);
@@ -245,10 +245,12 @@ impl EventLoop {
     }
 
     /// Accepts one connection. Returns `None` if the client is not in the allow list.
-    fn accept_stream(&self, token: Token) -> io::Result<Option<Box<dyn Stream>>> {
+    fn accept_stream(&self, token: Token) -> io::Result<Option<Accepted>> {
         match (self.socket.accept(self.poll.registry(), token)?, &self.encryption) {
-            (Some(stream), Some(encrypt)) => encrypt(stream).map(Some).map_err(aborted),
-            (stream, _) => Ok(stream),
+            (Some((stream, peer)), Some(encrypt)) => {
+                Ok(Some((encrypt(stream).map_err(aborted)?, peer)))
+            }
+            (accepted, _) => Ok(accepted),
         }
     }
 

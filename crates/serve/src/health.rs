@@ -80,7 +80,7 @@ fn probe_engine(engine: &EngineHandle, probe: Probe) -> (bool, String) {
     };
 
     // The descriptions of the problems contain paths and addresses, so they are included only in
-    // the full report, which requires credentials.
+    // the full report, which only an authorized client gets.
     let problems =
         (!problems.is_empty()).then(|| degradations_json(problems, probe == Probe::Report));
     let report = object! {

@@ -8,8 +8,8 @@
 //!
 //! `event_loop` accepts connections and handles their events. `transport` wraps a plain or
 //! encrypted (`tls`) socket, and `connection` does the I/O and enforces the deadlines for one
-//! client. `request` parses and routes requests with the help of `negotiation`, `query_string` and
-//! `auth`. `service` produces a `reply` for each route, and `dispatch` runs the slow requests on a
+//! client. `request` parses and routes requests with the help of `negotiation`, `query_string`,
+//! `auth` and `access`. `service` produces a `reply` for each route, and `dispatch` runs the slow requests on a
 //! thread pool. `scrape` encodes snapshots in one of the `formats`, `outbox` buffers responses, and
 //! `metrics` records the listener's metrics.
 //!
@@ -26,6 +26,7 @@
     allow(dead_code, reason = "only queries, rules and health use some items")
 )]
 
+mod access;
 #[cfg(feature = "promql")]
 mod api;
 mod assets;
@@ -61,6 +62,7 @@ mod tests;
 #[cfg(feature = "tls")]
 mod tls;
 mod transport;
+mod uninherited;
 #[cfg(unix)]
 mod unix;
 #[cfg(feature = "promql")]
@@ -137,9 +139,9 @@ impl fmt::Display for Address {
 ///
 /// # Security
 ///
-/// [`Listener::bind`] provides neither encryption nor authentication. Use it only on a loopback
-/// address, or on a network where every host may read the metrics. [`Listener::builder`] supports
-/// both encryption and authentication.
+/// [`Listener::bind`] provides neither encryption nor authentication. Any machine that can
+/// connect may scrape the metrics and read the health summary. The other routes are for this machine,
+/// unless [`Listener::builder`] sets credentials or an [allow list](ListenerBuilder::allow).
 ///
 /// # Examples
 ///
@@ -224,7 +226,7 @@ impl Listener {
     ///
     /// This takes about a millisecond. If a snapshot is in progress, it also waits for that
     /// snapshot. Further calls have no effect. In a forked child process this does nothing, because
-    /// the thread and the sockets belong to the parent.
+    /// the child has neither the thread nor the sockets.
     pub fn stop(&self) {
         if !self.thread.is_forked() {
             self.thread.mailbox().stop();

@@ -35,6 +35,7 @@ tachometer_engine::labels! {
         NotModified = "304",
         BadRequest = "400",
         Unauthorized = "401",
+        Forbidden = "403",
         NotFound = "404",
         MethodNotAllowed = "405",
         NotAcceptable = "406",

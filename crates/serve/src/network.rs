@@ -48,6 +48,12 @@ impl Network {
     pub fn contains(&self, address: IpAddr) -> bool {
         self.0.contains(&address.to_canonical())
     }
+
+    /// Whether this is `0.0.0.0/0` or `::/0`.
+    #[cfg(feature = "axum")]
+    pub(crate) fn is_everything(&self) -> bool {
+        self.0.prefix_len() == 0
+    }
 }
 
 impl From<IpAddr> for Network {

@@ -125,6 +125,7 @@ impl Code {
             Code::Ok => "200 OK",
             Code::NotModified => "304 Not Modified",
             Code::Unauthorized => "401 Unauthorized",
+            Code::Forbidden => "403 Forbidden",
             Code::NotAcceptable => "406 Not Acceptable",
             Code::BadRequest => "400 Bad Request",
             Code::NotFound => "404 Not Found",

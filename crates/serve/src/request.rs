@@ -1,9 +1,10 @@
 //! Parses and routes requests, without any I/O.
 
+use crate::access::{Clearance, Peer};
 use crate::assets::Asset;
 use crate::coding::Coding;
 use crate::config::Config;
-use crate::dispatch::ApiCall;
+use crate::dispatch::{ApiCall, Endpoint};
 use crate::metrics::{Code, PathLabel};
 use crate::reply::Reply;
 use crate::scrape::{Delivery, ScrapeKey};
@@ -71,7 +72,7 @@ fn form_too_large() -> Reply {
 pub(crate) enum Probe {
     /// `/health` for an authorized client.
     Report,
-    /// `/health` for an unauthenticated client, which gets only the overall status.
+    /// `/health` for any other client, which gets only the overall status.
     Summary,
     Ready,
     Live,
@@ -88,7 +89,7 @@ pub(crate) enum Parsed {
 }
 
 /// Parses the request at the beginning of `bytes` (RFC 9112).
-pub(crate) fn parse(bytes: &[u8], config: &Config) -> Parsed {
+pub(crate) fn parse(bytes: &[u8], peer: Peer, config: &Config) -> Parsed {
     let mut headers = [httparse::EMPTY_HEADER; MAX_HTTP_HEADERS];
     let mut parsed = httparse::Request::new(&mut headers);
     let head_len = match parsed.parse(bytes) {
@@ -101,6 +102,7 @@ pub(crate) fn parse(bytes: &[u8], config: &Config) -> Parsed {
     };
 
     let request = Request {
+        peer,
         method: parsed.method.unwrap_or_default(),
         target: parsed.path.unwrap_or_default(),
         headers: parsed.headers.iter().map(|header| (header.name, header.value)).collect(),
@@ -140,6 +142,7 @@ pub(crate) fn parse(bytes: &[u8], config: &Config) -> Parsed {
 
 /// A request that is split into its parts.
 pub(crate) struct Request<'a> {
+    pub(crate) peer: Peer,
     pub(crate) method: &'a str,
     /// The path and the query string.
     pub(crate) target: &'a str,
@@ -168,11 +171,7 @@ impl Request<'_> {
         query: &str,
         config: &Config,
     ) -> Result<Route, Reply> {
-        let is_public = label == PathLabel::Health && !config.auth.protect_health;
-        let is_authorized = config.auth.allows(self.header_values("authorization").next());
-        if !is_public && !is_authorized {
-            return Err(config.auth.challenge());
-        }
+        let is_authorized = self.authorize(label, path, config)?;
         if label == PathLabel::Other {
             let prefix = &config.prefix;
             let hint = if config.has_dashboard() { " (the dashboard)" } else { "" };
@@ -224,6 +223,31 @@ impl Request<'_> {
             }),
             _ => Route::Index,
         })
+    }
+
+    /// Returns whether the client may read everything, or the response if it may not read `path`.
+    fn authorize(&self, label: PathLabel, path: &str, config: &Config) -> Result<bool, Reply> {
+        let header = |name: &str| {
+            let found = self.headers.iter().find(|(key, _)| key.eq_ignore_ascii_case(name));
+            found.map(|(_, value)| *value)
+        };
+        if config.auth.is_enabled() {
+            let is_authorized = config.auth.allows(header("authorization"));
+            let is_public = label == PathLabel::Health && !config.auth.protect_health;
+            return if is_authorized || is_public {
+                Ok(is_authorized)
+            } else {
+                Err(config.auth.challenge())
+            };
+        }
+        // A fleet asks for the slowest operations with each scrape.
+        let is_public = matches!(label, PathLabel::Metrics | PathLabel::Health)
+            || Endpoint::from_path(path) == Some(Endpoint::Slowest);
+        match config.access.clearance(self.peer, header) {
+            Clearance::Everything => Ok(true),
+            Clearance::Public(_) if is_public => Ok(false),
+            Clearance::Public(refusal) | Clearance::Nothing(refusal) => Err(refusal),
+        }
     }
 
     fn check_method(&self, accepts_post: bool) -> Result<(), Reply> {

@@ -1,12 +1,14 @@
 //! Serves the endpoints from an application's own HTTP server.
 
 use crate::ListenerBuilder;
+use crate::access::Peer;
 use crate::dispatch::CancelToken;
 use crate::metrics::{Code, PathLabel};
 use crate::reply::Reply;
 use crate::request::{Request, Route};
 use crate::scrape::Charge;
 use crate::service::Service;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Instant;
 use tachometer_engine::resources::Reservation;
@@ -17,6 +19,9 @@ use tachometer_engine::{Engine, Error};
 ///
 /// Clones share the same state. The listener settings that do not concern connections also apply to
 /// a responder: the prefix, formats, [sums over labels](ListenerBuilder::sum_over) and credentials.
+///
+/// Without credentials, a responder serves every route that the application passes to it. To serve
+/// a network as safely as a listener does, call [`Responder::for_peer`] for each connection.
 ///
 /// [`Responder::respond`] takes and encodes a snapshot on the calling thread, which takes
 /// microseconds to milliseconds. In an async runtime, call it where blocking is allowed. Concurrent
@@ -40,6 +45,7 @@ use tachometer_engine::{Engine, Error};
 #[derive(Clone)]
 pub struct Responder {
     pub(crate) service: Arc<Service>,
+    pub(crate) peer: Peer,
 }
 
 tachometer_engine::debug! { Responder {} }
@@ -113,6 +119,25 @@ impl Responder {
         ListenerBuilder::default().responder(engine)
     }
 
+    /// Returns a responder for the requests of the client at `address`. It shares the state of this
+    /// one.
+    ///
+    /// Without credentials, a client that is neither at a loopback address nor in the
+    /// [allow list](ListenerBuilder::allow) gets only `/metrics`, the health summary and
+    /// `/api/v1/slowest`. A browser gets nothing under an [unknown name](ListenerBuilder::host).
+    ///
+    /// ```
+    /// # use tachometer::{Engine, Registry, serve::Responder};
+    /// # let engine = Engine::builder().registry(&Registry::new()).start()?;
+    /// let responder = Responder::new(&engine)?.for_peer([192, 0, 2, 7].into());
+    /// assert_eq!(responder.respond("GET", "/metrics", []).status(), 200);
+    /// assert_eq!(responder.respond("GET", "/stats", []).status(), 403);
+    /// # Ok::<(), tachometer::Error>(())
+    /// ```
+    pub fn for_peer(&self, address: IpAddr) -> Responder {
+        Responder { service: self.service.clone(), peer: Peer::at(address, None) }
+    }
+
     /// Handles a request, given its method, its target (path and query string) and its headers.
     pub fn respond<'a>(
         &self,
@@ -139,7 +164,7 @@ impl Responder {
     ) -> Answer {
         let headers: Vec<_> = headers.into_iter().collect();
         let (request_info, mut route) =
-            Request { method, target, headers }.route(&self.service.config);
+            Request { peer: self.peer, method, target, headers }.route(&self.service.config);
         route.set_body(body);
         self.handle(request_info.path_label, route, None)
     }

@@ -33,6 +33,9 @@ impl Service {
     pub(crate) fn new(engine: &Engine, builder: ListenerBuilder) -> Result<Service, Error> {
         let mut config = builder.config;
         configure::add_process_settings(&mut config);
+        // The links in notifications use this name.
+        #[cfg(feature = "promql")]
+        config.access.hosts.push(tachometer_net::identity::hostname().to_ascii_lowercase());
         let metrics = ListenerMetrics::register(engine)?;
         #[cfg(feature = "promql")]
         let api = builder.queries.start(engine, &config)?;

@@ -1,6 +1,7 @@
 //! Tests of a connection's deadlines and limits, without sockets or sleeps.
 
 use crate::ListenerBuilder;
+use crate::access::Peer;
 use crate::coding::Coding;
 use crate::connection::{Connection, Progress};
 use crate::query_string::ScrapeOptions;
@@ -77,7 +78,7 @@ fn connect_to(
     now: Instant,
 ) -> Connection<Client> {
     let client = Client { input: input.to_vec(), capacity, ..Client::default() };
-    Connection::new(Box::new(client), now, service)
+    Connection::new(Box::new(client), Peer::Trusted, now, service)
 }
 
 /// Returns a service whose engine has stopped.

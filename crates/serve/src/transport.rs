@@ -1,6 +1,8 @@
 //! Non-blocking TCP and Unix sockets, and their plain or encrypted connections.
 
+use crate::access::Peer;
 use crate::network::Network;
+use crate::uninherited::Uninherited;
 use mio::net::{TcpListener, TcpStream};
 use mio::{Interest, Registry, Token};
 use std::io::{self, Read, Write};
@@ -17,51 +19,75 @@ pub(crate) trait Stream: Read + Write + Send {
     fn shutdown_write(&mut self);
 }
 
-impl Stream for TcpStream {
+impl Stream for Uninherited<TcpStream> {
     fn shutdown_write(&mut self) {
-        let _ = self.shutdown(Shutdown::Write);
+        let _ = self.with(|stream| stream.shutdown(Shutdown::Write));
     }
 }
 
 #[cfg(unix)]
-impl Stream for UnixStream {
+impl Stream for Uninherited<UnixStream> {
     fn shutdown_write(&mut self) {
-        let _ = self.shutdown(Shutdown::Write);
+        let _ = self.with(|stream| stream.shutdown(Shutdown::Write));
     }
 }
+
+impl<S: Read + Send + 'static> Read for Uninherited<S> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        self.with(|stream| stream.read(buffer))
+    }
+}
+
+impl<S: Write + Send + 'static> Write for Uninherited<S> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.with(|stream| stream.write(bytes))
+    }
+
+    fn write_vectored(&mut self, slices: &[io::IoSlice<'_>]) -> io::Result<usize> {
+        self.with(|stream| stream.write_vectored(slices))
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.with(Write::flush)
+    }
+}
+
+/// A new connection, and where it comes from.
+pub(crate) type Accepted = (Box<dyn Stream>, Peer);
 
 /// Wraps a connection in TLS. Fails if the session cannot be allocated.
 pub(crate) type Encryption = Box<dyn Fn(Box<dyn Stream>) -> io::Result<Box<dyn Stream>> + Send>;
 
 /// A listening socket.
 pub(crate) enum Socket {
-    /// A TCP socket and its allow list. An empty list allows all clients.
-    Tcp(TcpListener, Vec<Network>),
+    /// A TCP socket and its allow list. With an empty list, all clients may connect.
+    Tcp(Uninherited<TcpListener>, Vec<Network>),
     /// A Unix socket and its file, whose permissions control access. The file is removed when the
     /// socket is dropped.
     #[cfg(unix)]
-    Unix(UnixListener, #[allow(dead_code, reason = "dropped with the socket")] SocketFile),
+    Unix(
+        Uninherited<UnixListener>,
+        #[allow(dead_code, reason = "dropped with the socket")] SocketFile,
+    ),
 }
 
 impl Socket {
-    pub(crate) fn register(&mut self, registry: &Registry, token: Token) -> io::Result<()> {
+    pub(crate) fn register(&self, registry: &Registry, token: Token) -> io::Result<()> {
+        let interest = Interest::READABLE;
         match self {
-            Socket::Tcp(socket, _) => registry.register(socket, token, Interest::READABLE),
+            Socket::Tcp(socket, _) => socket.with(|it| registry.register(it, token, interest)),
             #[cfg(unix)]
-            Socket::Unix(socket, _) => registry.register(socket, token, Interest::READABLE),
+            Socket::Unix(socket, _) => socket.with(|it| registry.register(it, token, interest)),
         }
     }
 
     /// Accepts a connection and registers it for events. If the client is not in the allow list,
     /// closes the connection and returns `None`.
-    pub(crate) fn accept(
-        &self,
-        registry: &Registry,
-        token: Token,
-    ) -> io::Result<Option<Box<dyn Stream>>> {
+    pub(crate) fn accept(&self, registry: &Registry, token: Token) -> io::Result<Option<Accepted>> {
         let interests = Interest::READABLE | Interest::WRITABLE;
+        // The connection is wrapped inside `with`, so that no fork comes between the two steps.
         match self {
-            Socket::Tcp(socket, allow_list) => {
+            Socket::Tcp(socket, allow_list) => socket.with(|socket| {
                 let (mut stream, peer) = socket.accept()?;
                 if !allow_list.is_empty() && !allow_list.iter().any(|net| net.contains(peer.ip())) {
                     return Ok(None);
@@ -71,14 +97,17 @@ impl Socket {
                 // because the only consequence is that delay.
                 let _ = stream.set_nodelay(true);
                 registry.register(&mut stream, token, interests).map_err(aborted)?;
-                Ok(Some(Box::new(stream)))
-            }
+                let peer = Peer::at(peer.ip(), stream.local_addr().ok().map(|own| own.ip()));
+                let stream: Box<dyn Stream> = Box::new(Uninherited::new(stream));
+                Ok(Some((stream, peer)))
+            }),
             #[cfg(unix)]
-            Socket::Unix(socket, _) => {
+            Socket::Unix(socket, _) => socket.with(|socket| {
                 let (mut stream, _) = socket.accept()?;
                 registry.register(&mut stream, token, interests).map_err(aborted)?;
-                Ok(Some(Box::new(stream)))
-            }
+                let stream: Box<dyn Stream> = Box::new(Uninherited::new(stream));
+                Ok(Some((stream, Peer::Trusted)))
+            }),
         }
     }
 }

@@ -1,5 +1,6 @@
 //! Binds Unix sockets, and manages their files and permissions.
 
+use crate::uninherited::bind_after_parent;
 use std::fs;
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _, PermissionsExt as _};
@@ -37,13 +38,13 @@ pub(super) fn bind(path: &Path, mode: u32) -> Result<(UnixListener, SocketFile),
         kind: error.kind(),
         reason: format!("{error}; {}", advice(&error)),
     };
-    let socket = match UnixListener::bind(path) {
+    let socket = bind_after_parent(|| match UnixListener::bind(path) {
         Err(error) if error.kind() == ErrorKind::AddrInUse => {
-            remove_stale(path).map_err(bind_error)?;
+            remove_stale(path)?;
             UnixListener::bind(path)
         }
         bound => bound,
-    };
+    });
     let socket = socket.map_err(bind_error)?;
     let file = SocketFile { path: path.to_owned(), identity: identity(path).map_err(bind_error)? };
     fs::set_permissions(path, fs::Permissions::from_mode(mode)).map_err(bind_error)?;

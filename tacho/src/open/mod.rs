@@ -63,6 +63,11 @@ pub struct OpenArgs {
     #[arg(long, value_name = "ADDRESS:PORT", default_value = "127.0.0.1:9464")]
     pub listen: Listen,
 
+    /// Network whose machines may open the dashboard, such as 10.0.0.0/8. Can be repeated
+    /// [default: only this machine].
+    #[arg(long, value_name = "NETWORK")]
+    pub allow: Vec<tachometer::serve::Network>,
+
     /// Prometheus rule file to evaluate over the last 15 minutes of the data, or `off`. Can be
     /// repeated [default: only the stored alerts are shown].
     #[arg(long, value_name = "FILE")]
@@ -263,6 +268,7 @@ impl HistoryServer {
         let queries = Settings { clock: Arc::new(clock.clone()), ..Settings::default() };
         let builder = settings.builder()?.query(rules.source(), queries);
         let builder = builder.rules(&rules).health(&health).bundles(bundles);
+        let builder = args.allow.iter().fold(builder, |builder, network| builder.allow(*network));
         let listener = if settings.enabled {
             let listener = settings
                 .bind_builder(builder, &engine)

@@ -191,6 +191,9 @@ impl Poller {
     fn get_json<T: DeserializeOwned>(&self, path: &str) -> anyhow::Result<T> {
         let (status, text) =
             self.backend.get(path, &[]).map_err(|error| explain_error(self.url(), &error))?;
+        if status == 403 {
+            return Err(crate::access::forbidden_error(self.url()));
+        }
         if status != 200 {
             return Err(anyhow!(
                 "{}{path} returned status {status}\nThe process must serve the dashboard (feature \

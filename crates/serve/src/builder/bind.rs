@@ -2,9 +2,11 @@
 
 use super::ListenerBuilder;
 use super::configure::check_settings;
+use crate::access::{HOW_TO_OPEN, Peer};
 use crate::event_loop::EventLoop;
 use crate::service::Service;
 use crate::transport::{Encryption, Socket};
+use crate::uninherited::{Uninherited, bind_after_parent};
 use crate::{Address, Listener, Responder};
 use std::fmt;
 use std::io::{self, ErrorKind};
@@ -12,7 +14,7 @@ use std::net::{TcpListener, ToSocketAddrs};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::sync::Arc;
-use tachometer_engine::diagnostics::{Level, Part};
+use tachometer_engine::diagnostics::{Level, Part, log_message};
 use tachometer_engine::runtime::{EngineExt as _, spawn_error};
 use tachometer_engine::{Engine, Error};
 use tachometer_support::worker::{Mailbox, Worker};
@@ -31,12 +33,19 @@ impl ListenerBuilder {
         address: impl ToSocketAddrs + fmt::Debug,
     ) -> Result<Listener, Error> {
         self.validate(engine)?;
-        let socket = TcpListener::bind(&address).map_err(|error| bind_error(&address, error))?;
+        let socket = bind_after_parent(|| TcpListener::bind(&address))
+            .map_err(|error| bind_error(&address, error))?;
         let to_error = |error| start_error(&format!("{address:?}"), error);
         socket.set_nonblocking(true).map_err(to_error)?;
-        let local_address = Address::Tcp(socket.local_addr().map_err(to_error)?);
-        let socket = Socket::Tcp(mio::net::TcpListener::from_std(socket), self.allow_list.clone());
-        self.start(engine, socket, local_address)
+        let local = socket.local_addr().map_err(to_error)?;
+        let allow_list = self.config.access.networks.clone();
+        let is_restricted = allow_list.is_empty() && !self.config.auth.is_enabled();
+        let socket = Uninherited::new(mio::net::TcpListener::from_std(socket));
+        let listener = self.start(engine, Socket::Tcp(socket, allow_list), Address::Tcp(local))?;
+        if is_restricted && !local.ip().to_canonical().is_loopback() {
+            log_message(Level::Warn, format_args!("listening on {local}, where {HOW_TO_OPEN}"));
+        }
+        Ok(listener)
     }
 
     /// Binds to a Unix domain socket at `path`.
@@ -60,7 +69,8 @@ impl ListenerBuilder {
             let (socket, file) = crate::unix::bind(path, self.socket_mode.unwrap_or(0o600))?;
             let to_error = |error| start_error(&path.display().to_string(), error);
             socket.set_nonblocking(true).map_err(to_error)?;
-            let socket = Socket::Unix(mio::net::UnixListener::from_std(socket), file);
+            let socket =
+                Socket::Unix(Uninherited::new(mio::net::UnixListener::from_std(socket)), file);
             self.start(engine, socket, Address::Unix(path.to_owned()))
         }
 
@@ -86,7 +96,7 @@ impl ListenerBuilder {
     /// Returns the same errors as [`Responder::new`]. Also fails if a setting is invalid.
     pub fn responder(self, engine: &Engine) -> Result<Responder, Error> {
         self.validate(engine)?;
-        Ok(Responder { service: Arc::new(Service::new(engine, self)?) })
+        Ok(Responder { service: Arc::new(Service::new(engine, self)?), peer: Peer::Trusted })
     }
 
     /// Reads the TLS certificate and key. Returns `None` if TLS is not configured.
@@ -116,8 +126,14 @@ impl ListenerBuilder {
     }
 
     /// Starts the thread that serves `socket`, which is already bound to `address`.
-    fn start(self, engine: &Engine, socket: Socket, address: Address) -> Result<Listener, Error> {
+    fn start(
+        mut self,
+        engine: &Engine,
+        socket: Socket,
+        address: Address,
+    ) -> Result<Listener, Error> {
         let encryption = self.load_encryption()?;
+        self.config.access.is_encrypted = encryption.is_some();
         #[cfg(feature = "promql")]
         if let (Some(rules), Address::Tcp(local)) = (&self.queries.rules, &address) {
             let scheme = if encryption.is_some() { "https" } else { "http" };

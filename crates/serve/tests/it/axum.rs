@@ -25,7 +25,9 @@ fn start_server(router: axum::Router) -> (Runtime, SocketAddr) {
     let listener = runtime.block_on(tokio::net::TcpListener::bind("127.0.0.1:0")).unwrap();
     let address = listener.local_addr().unwrap();
     let app = router.route("/host", axum::routing::get(async || "from the application"));
-    runtime.spawn(async move { axum::serve(listener, app).await });
+    runtime.spawn(async move {
+        axum::serve(listener, app.into_make_service_with_connect_info::<SocketAddr>()).await
+    });
     (runtime, address)
 }
 

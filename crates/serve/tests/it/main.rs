@@ -11,6 +11,7 @@ mod budget;
 mod content;
 mod dashboard;
 mod degraded;
+mod exposure;
 mod filter;
 mod filtered_metrics;
 mod grafana;

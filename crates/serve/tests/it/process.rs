@@ -49,6 +49,44 @@ fn dropping_the_listener_in_a_forked_child_does_not_stop_it_in_the_parent() {
     });
 }
 
+#[test]
+fn a_daemon_closes_its_parents_sockets_and_can_listen_on_the_same_port() {
+    use std::io::{Read as _, Write as _};
+    run_isolated(|| {
+        let (_engine, listener) = serve();
+        let address = listener.local_addr();
+        let mut scraper = Client::connect(address);
+        assert_eq!(scraper.get("/metrics").status, 200);
+        let (mut to_child, mut to_parent) = std::os::unix::net::UnixStream::pair().unwrap();
+        // SAFETY: a child may start an engine and a listener. It never returns to the test harness.
+        let child = unsafe { libc::fork() };
+        if child == 0 {
+            drop(to_child);
+            let served = std::panic::catch_unwind(move || {
+                let engine = Engine::builder().registry(&Registry::new()).start().unwrap();
+                to_parent.write_all(b"b").unwrap();
+                // The parent may still be listening.
+                let _listener = Listener::bind(&engine, address).unwrap();
+                to_parent.write_all(b"l").unwrap();
+                to_parent.read_to_end(&mut Vec::new()).unwrap();
+            });
+            // SAFETY: `_exit` has no preconditions.
+            unsafe { libc::_exit(served.is_err().into()) };
+        }
+        drop(to_parent);
+        to_child.read_exact(&mut [0]).unwrap();
+        drop(listener);
+        to_child.read_exact(&mut [0]).expect("the child listens");
+        assert!(scraper.is_closed(), "the child keeps a connection that nothing serves");
+        assert_eq!(get(address, "/metrics").status, 200);
+        drop(to_child);
+        let mut status = -1;
+        // SAFETY: `status` is valid for writes.
+        assert_eq!(unsafe { libc::waitpid(child, &mut status, 0) }, child);
+        assert_eq!(status, 0);
+    });
+}
+
 /// Returns the CPU time that the process uses while this thread sleeps.
 fn cpu_time_during(sleep: Duration) -> Duration {
     let before = cpu_time();

@@ -255,7 +255,8 @@ fn router_and_listener_respond_identically() {
     let runtime = runtime.unwrap();
     let socket = runtime.block_on(tokio::net::TcpListener::bind("127.0.0.1:0")).unwrap();
     let address = socket.local_addr().unwrap();
-    runtime.spawn(async move { axum::serve(socket, router).await });
+    let service = router.into_make_service_with_connect_info::<std::net::SocketAddr>();
+    runtime.spawn(async move { axum::serve(socket, service).await });
     assert_eq!(status_codes(address), [503, 200, 200]);
     for path in ["/health", "/health/ready", "/health/live"] {
         assert_eq!(

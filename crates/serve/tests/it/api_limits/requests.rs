@@ -121,7 +121,8 @@ fn a_router_answers_queries_and_reads_forms() {
     let runtime = runtime.unwrap();
     let socket = runtime.block_on(tokio::net::TcpListener::bind("127.0.0.1:0")).unwrap();
     let address = socket.local_addr().unwrap();
-    runtime.spawn(async move { axum::serve(socket, router).await });
+    let service = router.into_make_service_with_connect_info::<std::net::SocketAddr>();
+    runtime.spawn(async move { axum::serve(socket, service).await });
     let post_form = |body: &str| {
         let mut client = Client::connect(address);
         client.send(post_request("", body).replace("/api", "/in/api"));

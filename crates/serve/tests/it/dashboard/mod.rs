@@ -298,7 +298,8 @@ fn router_serves_the_dashboard() {
     let socket = runtime.block_on(tokio::net::TcpListener::bind("127.0.0.1:0")).unwrap();
     let address = socket.local_addr().unwrap();
     let router = fixture.builder().prefix("/internal").router(&fixture.engine).unwrap();
-    runtime.spawn(async move { axum::serve(socket, router).await });
+    let service = router.into_make_service_with_connect_info::<std::net::SocketAddr>();
+    runtime.spawn(async move { axum::serve(socket, service).await });
     assert!(get(address, "/internal").body.contains("src=\"internal/page/app.js\""));
     assert!(get(address, "/internal/").body.contains("src=\"./page/app.js\""));
     assert_eq!(get(address, "/internal/page/page.css").status, 200);

@@ -63,7 +63,8 @@ fn router_streams_events() {
     let runtime = builder.worker_threads(2).enable_io().build().unwrap();
     let listener = runtime.block_on(tokio::net::TcpListener::bind("127.0.0.1:0")).unwrap();
     let address = listener.local_addr().unwrap();
-    runtime.spawn(async move { axum::serve(listener, router).await });
+    let service = router.into_make_service_with_connect_info::<std::net::SocketAddr>();
+    runtime.spawn(async move { axum::serve(listener, service).await });
     let open = |headers: &str| {
         let mut client = TcpStream::connect(address).unwrap();
         client.set_read_timeout(Some(std::time::Duration::from_secs(60))).unwrap();
