@@ -219,7 +219,7 @@ fn add_addresses(addresses: &[[u8; 4]]) {
 
 #[test]
 #[cfg(target_os = "linux")]
-#[ignore = "needs user namespaces"]
+#[ignore = "needs permission to create user namespaces"]
 fn a_listener_on_all_interfaces_tells_its_own_address_from_others_and_says_so_once() {
     use std::io::{Read as _, Write as _};
     use test_support::process::{current_test_command, run_isolated_with};

@@ -50,24 +50,32 @@ fn targets_that_replace_others_have_their_own_state() {
 
 #[test]
 fn too_many_targets_show_in_health_until_the_file_is_mended() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let (file, dead) = (folder.path().join("fleet.toml"), free_address());
-    configure(&file, 0..0, dead);
-    let address = super::target("work 1\n".to_owned());
-    let args = FleetArgs { config: Some(file.clone()), ..args(&[format!("fixed={address}")]) };
-    let fleet = Fleet::start(&args).expect("the fleet starts");
-    let shows = |text: &str| get_json(&fleet, "/health").1.to_string().contains(text);
+    let log = test_support::process::isolated_stderr(|| {
+        let folder = tempfile::tempdir().expect("a folder");
+        let (file, dead) = (folder.path().join("fleet.toml"), free_address());
+        configure(&file, 0..0, dead);
+        let address = super::target("work 1\n".to_owned());
+        let args = FleetArgs { config: Some(file.clone()), ..args(&[format!("fixed={address}")]) };
+        let fleet = Fleet::start(&args).expect("the fleet starts");
+        let shows = |text: &str| get_json(&fleet, "/health").1.to_string().contains(text);
 
-    // The file alone has too many, and then only together with the command line.
-    for (count, advice) in [(MAX_SOURCES + 1, "fleet --backend"), (MAX_SOURCES, "pass --backend")] {
-        configure(&file, 0..count, dead);
-        wait_until("health shows the refusal", || shows(advice));
-        assert_ne!(get_json(&fleet, "/health").1["status"], "healthy");
-        assert_eq!(fleet.sources().names(), ["fixed"]);
-    }
-    configure(&file, 0..0, dead);
-    wait_until("the refusal has ended", || !shows("--backend"));
-    fleet.stop();
+        // The file alone has too many, and then only together with the command line.
+        for count in [MAX_SOURCES + 1, MAX_SOURCES] {
+            configure(&file, 0..count, dead);
+            wait_until("health shows the refusal", || {
+                shows("configuration was refused; see the log")
+            });
+            assert_ne!(get_json(&fleet, "/health").1["status"], "healthy");
+            assert_eq!(fleet.sources().names(), ["fixed"]);
+            if count > MAX_SOURCES {
+                configure(&file, 0..0, dead);
+                wait_until("the refusal has ended", || !shows("was refused"));
+            }
+        }
+        fleet.stop();
+    });
+    let Some(log) = log else { return };
+    assert!(log.contains("fleet --backend") && log.contains("pass --backend"), "{log}");
 }
 
 #[test]
