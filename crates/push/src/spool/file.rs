@@ -13,17 +13,13 @@ use super::record::{self, Contents, MAGIC};
 use crate::protocol::Payload;
 use std::io::{self, ErrorKind, Read as _};
 use std::path::{Path, PathBuf};
-use tachometer_records::{LockedFile, LogFile, WriteLock, open_or_create, with_suffix};
+use tachometer_records::{LogFile, WriteLock, open_or_create, with_suffix};
 use tachometer_support::limits::{MAX_PUSH_SPOOL_BYTES, PUSH_SPOOL_SLACK_BYTES};
 
 #[derive(Debug)]
 pub(super) struct SpoolFile {
     pub(super) log: LogFile,
     path: PathBuf,
-    /// A lock on the spool file itself. It excludes processes that run earlier releases, which do
-    /// not check the separate lock file. Fields are dropped in order, so this lock is released
-    /// before `_lock_file`.
-    lock: LockedFile,
     /// The lock on the separate lock file, whose name is `path` followed by `.lock`.
     _lock_file: WriteLock,
     /// The removal records that could not be written yet. They are written before any other record.
@@ -40,7 +36,6 @@ impl SpoolFile {
     pub(super) fn open(path: &Path) -> io::Result<(SpoolFile, Contents, bool)> {
         let lock_file = WriteLock::acquire(path)?;
         let file = open_or_create(path)?;
-        let lock = LockedFile::new(file.try_clone()?)?;
 
         // A valid file is smaller than `max_len`, because it is compacted at about twice the size
         // of its queued payloads.
@@ -60,8 +55,7 @@ impl SpoolFile {
         let is_damaged = contents.valid_len > 0 && bytes.len() > contents.valid_len;
         let log = LogFile::open(file, contents.valid_len as u64).and_then(with_magic)?;
         let path = path.to_owned();
-        let spool =
-            SpoolFile { log, path, lock, _lock_file: lock_file, unwritten_removals: Vec::new() };
+        let spool = SpoolFile { log, path, _lock_file: lock_file, unwritten_removals: Vec::new() };
         Ok((spool, contents, is_damaged))
     }
 
@@ -103,8 +97,6 @@ impl SpoolFile {
         let path = with_suffix(&self.path, ".new");
         let file = open_or_create(&path)?;
         let rewrite = || {
-            // Lock the file before the rename makes it visible to other processes.
-            let lock = LockedFile::new(file.try_clone()?)?;
             let mut log = with_magic(LogFile::open(file, 0)?)?;
             let mut buffer = Vec::new();
             for (number, payload) in queued_payloads {
@@ -113,9 +105,9 @@ impl SpoolFile {
                 log.append(&buffer)?;
             }
             std::fs::rename(&path, &self.path)?;
-            io::Result::Ok((log, lock))
+            io::Result::Ok(log)
         };
-        (self.log, self.lock) = rewrite().inspect_err(|_| drop(std::fs::remove_file(&path)))?;
+        self.log = rewrite().inspect_err(|_| drop(std::fs::remove_file(&path)))?;
         self.unwritten_removals.clear();
         Ok(())
     }
