@@ -2,7 +2,8 @@
 //! expires.
 //!
 //! The system resolver cannot be interrupted, so each lookup runs on its own thread. A `Resolver`
-//! has at most one lookup in progress.
+//! has at most one lookup in progress. If the process can start no thread, the caller's thread does
+//! the lookup: missing a deadline is better than sending nothing during such an incident.
 
 use super::socket::Deadline;
 use super::{Failure, FailureKind};
@@ -71,8 +72,12 @@ impl Resolver {
         let mut state = self.state.lock();
         if state.expires_at.is_none_or(|expires_at| expires_at <= Instant::now()) {
             if !state.is_resolving {
-                self.start_lookup().map_err(|error| to_failure(&error))?;
                 state.is_resolving = true;
+                drop(state);
+                if spawn_thread("tachometer-dns", self.lookup_task()).is_err() {
+                    self.lookup_task()();
+                }
+                state = self.state.lock();
             }
             state = self.state.wait_while(state, Some(deadline.0), |state| state.is_resolving);
             if state.is_resolving {
@@ -105,12 +110,12 @@ impl Resolver {
         }
     }
 
-    /// Starts a thread that looks up the hostname and stores the result in `state`.
-    fn start_lookup(&self) -> io::Result<()> {
+    /// Returns a function that looks up the hostname and stores the result in `state`.
+    fn lookup_task(&self) -> impl FnOnce() + Send + use<> {
         let lookup = self.lookup.clone();
         let state = self.state.clone();
         let Authority { host, port } = self.authority.clone();
-        let resolve = move || {
+        move || {
             let run_lookup = || match &lookup {
                 Some(lookup) => lookup(&host, port),
                 None => Ok((&*host, port).to_socket_addrs()?.collect()),
@@ -123,7 +128,6 @@ impl Resolver {
                 state.result = result.map_err(|error| error.to_string());
                 state.is_resolving = false;
             });
-        };
-        spawn_thread("tachometer-dns", resolve).map(drop)
+        }
     }
 }
