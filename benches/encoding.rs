@@ -61,14 +61,14 @@ fn otlp(mut encoder: OtlpEncoder) -> Encode {
 }
 
 fn remote_write(version: RemoteWriteVersion) -> Encode {
-    let mut encoder = RemoteWriteEncoder::new(version);
+    let mut encoder = RemoteWriteEncoder::new(version).classic_histograms(false);
     Box::new(move |snapshot, _| {
         encoder.encode_messages(snapshot, |message| _ = black_box(message));
     })
 }
 
 fn remote_write_with_snappy(version: RemoteWriteVersion) -> Encode {
-    let mut encoder = RemoteWriteEncoder::new(version);
+    let mut encoder = RemoteWriteEncoder::new(version).classic_histograms(false);
     Box::new(move |snapshot, _| {
         black_box(encoder.encode(snapshot).map(<[u8]>::len).sum::<usize>());
     })

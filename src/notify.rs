@@ -55,14 +55,19 @@
 //! # Delivery
 //!
 //! Notifications are delivered in order and at least once, as long as they fit in the handler's
-//! queue. If firing alerts are dropped from a full queue, they are resent to all handlers once that
+//! queue. If firing alerts are dropped from a full queue, they are resent to that handler once its
 //! queue is empty.
 //!
 //! Connection failures, timeouts, malformed responses, the statuses 408, 429 and 5xx, and failed
 //! log writes are retried with exponential backoff and jitter, or after the delay in `Retry-After`.
-//! The statuses 401 and 403 are retried if credentials come from a file. Any other 3xx or 4xx
-//! response is a permanent failure, and the notification is dropped. However, if a batch of alerts
-//! is rejected with status 400, 413 or 422, each alert is first retried on its own. Redirects are
+//! The statuses 401 and 403 are retried if credentials come from a file. After ten attempts with a
+//! 5xx other than 502, 503 and 504, the next notification is tried. If that is accepted, the first
+//! counts as refused.
+//!
+//! Any other 3xx or 4xx response is a refusal: the notification is dropped, but its alerts are sent
+//! again for as long as they fire and are not accepted. A webhook gets them after the longest retry
+//! delay, and Alertmanager after its resend delay. After 400, 413 or 422, a webhook gets them in
+//! messages half as long, and Alertmanager gets each alert of the batch on its own. Redirects are
 //! not followed.
 //!
 //! `https://` URLs require the `tls` feature.

@@ -118,7 +118,8 @@ settings! {
         pub resource: BTreeMap<String, String> => only_for(OTLP),
         /// The remote write protocol version: `1.0` or `2.0`.
         pub version: Option<TargetVersion> => only_for(&["remote-write"]),
-        /// Whether remote write and OTLP send explicit buckets instead of native histograms.
+        /// Whether remote write and OTLP send explicit buckets instead of native histograms. By
+        /// default, remote write does unless the receiver confirms native ones, and OTLP does not.
         pub classic_histograms: Option<bool> => only_for(NATIVE_HISTOGRAMS),
         /// Whether remote write marks all series as stale when the application stops.
         pub end_series: Option<bool> => only_for(&["remote-write"]),

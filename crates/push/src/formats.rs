@@ -6,11 +6,11 @@ use super::protocol::{Page, Protocol};
 use super::remote_write::RemoteWrite;
 use super::target::{Address, Target, UrlKind, invalid};
 use tachometer_engine::Error;
+#[cfg(feature = "remote-write")]
+use tachometer_export::RemoteWriteVersion;
 use tachometer_export::{
     Encoder, GraphiteEncoder, InfluxEncoder, OtlpEncoder, StatsdEncoder, Temporality,
 };
-#[cfg(feature = "remote-write")]
-use tachometer_export::{RemoteWriteEncoder, RemoteWriteVersion};
 use tachometer_net::identity::instance;
 use tachometer_net::secret::Credential;
 use tachometer_net::settings::Scheme;
@@ -47,13 +47,13 @@ pub(super) struct StatsdOptions {
     whole_counters: bool,
 }
 
-/// Settings of a [`RemoteWriteEncoder`] and its protocol.
+/// Settings of [`RemoteWrite`].
 #[cfg(feature = "remote-write")]
 #[derive(Debug)]
 pub(super) struct RemoteWriteOptions {
     version: RemoteWriteVersion,
-    /// Whether to send classic histograms instead of native histograms.
-    classic: bool,
+    /// Whether to send classic histograms instead of native histograms, if the user has chosen.
+    classic: Option<bool>,
     /// Whether to mark all series as stale when the pusher stops.
     end_series: bool,
 }
@@ -88,8 +88,7 @@ impl Format {
             }
             #[cfg(feature = "remote-write")]
             Format::RemoteWrite(RemoteWriteOptions { version, classic, end_series }) => {
-                let encoder = RemoteWriteEncoder::new(version).classic_histograms(classic);
-                Box::new(RemoteWrite::new(encoder, end_series))
+                Box::new(RemoteWrite::new(version, classic, end_series))
             }
             #[cfg(feature = "grpc")]
             Format::Otlp(OtlpOptions { json: true, .. })
@@ -208,15 +207,16 @@ impl Target {
     /// `--web.enable-remote-write-receiver`) and VictoriaMetrics. The default protocol version is
     /// 1.0, which every receiver accepts; change it with [`version`](Target::version).
     ///
-    /// Histograms are sent as native histograms. If the receiver responds that it accepts only
-    /// classic histograms, the target switches to those and converts the queued payloads.
-    /// Prometheus up to 3.7 responds this way unless it was started with
-    /// `--enable-feature=native-histograms`. VictoriaMetrics gives no such response, so set
-    /// [`classic_histograms`](Target::classic_histograms) explicitly.
+    /// Histograms are sent as classic histograms, which every receiver stores. They are native
+    /// with version 2.0 if the receiver reports that it writes them, or if you turn
+    /// [`classic_histograms`](Target::classic_histograms) off. If the receiver responds that native
+    /// histograms are disabled, as Prometheus up to 3.7 does by default, the target switches to
+    /// classic ones and converts the queued payloads.
     ///
     /// When a series disappears, the target sends a staleness marker to end it. When the pusher
     /// stops, all series are ended this way (see [`end_series`](Target::end_series)). If a request
-    /// is dropped, its staleness markers and metadata are sent again with the next snapshot.
+    /// is dropped, its staleness markers and metadata are sent again with the next snapshot, but
+    /// not if that one is refused too.
     ///
     /// A snapshot with more than 2,000 series is split into several requests. Each counts as one
     /// payload in the target's queue, the [spool](Target::spool).
@@ -229,11 +229,8 @@ impl Target {
     /// ```
     #[cfg(feature = "remote-write")]
     pub fn remote_write(url: impl Into<String>) -> Target {
-        let options = RemoteWriteOptions {
-            version: RemoteWriteVersion::V1,
-            classic: false,
-            end_series: true,
-        };
+        let options =
+            RemoteWriteOptions { version: RemoteWriteVersion::V1, classic: None, end_series: true };
         Self::from_url(url, UrlKind::Exact, Format::RemoteWrite(options)).with_instance_label()
     }
 
@@ -390,11 +387,14 @@ impl Target {
     /// Sets whether remote write and [OTLP](Target::otlp) send histograms with the explicit bounds
     /// of their [`Buckets`](tachometer_engine::Buckets), for receivers that do not support native
     /// or exponential histograms.
+    ///
+    /// The default is `false` for OTLP. Remote write sends native histograms by default only to a
+    /// receiver that confirms them, which takes version 2.0.
     pub fn classic_histograms(mut self, classic: bool) -> Target {
         match &mut self.format {
             Format::Otlp(otlp) => otlp.explicit_buckets = classic,
             #[cfg(feature = "remote-write")]
-            Format::RemoteWrite(options) => options.classic = classic,
+            Format::RemoteWrite(options) => options.classic = Some(classic),
             _ => {
                 let reason = "only remote write and OTLP targets have this setting";
                 return self.mark_unsupported("classic_histograms", reason);

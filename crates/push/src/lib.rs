@@ -28,6 +28,7 @@ mod remote_write;
 pub mod response;
 mod route;
 mod scheduler;
+mod second_chance;
 mod sender;
 mod spool;
 mod status;

@@ -178,7 +178,8 @@ pub trait Protocol: Send + fmt::Debug {
 
     /// Interprets a response whose status is 429 or 5xx.
     ///
-    /// The default implementation returns `None`, which retries the same payload after a backoff.
+    /// The default implementation returns `None`, which retries the same payload after a backoff,
+    /// until it has [held back later ones](super::Target) for too long.
     /// Override it if the format treats some of these statuses as permanent, or if the response
     /// indicates what the server would accept instead.
     fn unavailable(
@@ -199,6 +200,14 @@ pub trait Protocol: Send + fmt::Debug {
     /// Called when `part` has been dropped and will not be sent again. Some or all of it may still
     /// have reached the target without being acknowledged.
     fn lost(&mut self, _part: Part) {}
+
+    /// Called instead of [`lost`](Protocol::lost) when the target has refused all or some of
+    /// `part`, unless the protocol [waits](Protocol::waits). `resends_markers` is `false` if the
+    /// part's end markers may have been refused before.
+    #[doc(hidden)]
+    fn rejected(&mut self, part: Part, _resends_markers: bool) {
+        self.lost(part);
+    }
 
     /// Returns whether the next call of [`prepare`](Protocol::prepare) would resend end markers.
     #[doc(hidden)]

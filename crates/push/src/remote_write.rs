@@ -12,14 +12,16 @@ use tachometer_export::{RemoteWriteAnswer, RemoteWriteEncoder, RemoteWriteVersio
 /// Encodes each snapshot once, with its own timestamp. A retry sends the same bytes.
 ///
 /// Staleness markers, exemplars and (in 1.0) metadata are normally sent only once, so they are kept
-/// until the receiver has acknowledged them. If a request is dropped, they are sent again with the
-/// next snapshot. A series that ends may therefore get two staleness markers, but always gets at
-/// least one.
+/// until the receiver has acknowledged them. If a request is dropped unanswered, they are sent again
+/// with the next snapshot. If it is refused, its exemplars are not, and the rest at most once.
 #[derive(Debug)]
 pub(super) struct RemoteWrite {
     encoder: RemoteWriteEncoder,
     /// Whether to send a staleness marker for every series when the pusher stops.
     end_series: bool,
+    /// Whether native histograms are on trial: the user has not asked for them, and the receiver
+    /// has not yet reported that it wrote any.
+    needs_confirmation: bool,
     /// The snapshots whose [`SentOnce`] data is not yet acknowledged, oldest first.
     pending: VecDeque<PendingSnapshot>,
 }
@@ -35,8 +37,55 @@ struct PendingSnapshot {
 }
 
 impl RemoteWrite {
-    pub(super) fn new(encoder: RemoteWriteEncoder, end_series: bool) -> RemoteWrite {
-        RemoteWrite { encoder, end_series, pending: VecDeque::new() }
+    /// Creates the protocol. `classic` is the form of histograms, if the user has chosen one.
+    pub(super) fn new(
+        version: RemoteWriteVersion,
+        classic: Option<bool>,
+        end_series: bool,
+    ) -> RemoteWrite {
+        let mut encoder = RemoteWriteEncoder::new(version);
+        if let Some(classic) = classic {
+            encoder = encoder.classic_histograms(classic);
+        }
+        let needs_confirmation = classic.is_none();
+        RemoteWrite { encoder, end_series, needs_confirmation, pending: VecDeque::new() }
+    }
+
+    /// Switches to classic histograms, and converts `payload` if it has native ones.
+    fn convert_to_classic(&mut self, payload: &Payload) -> Option<Payload> {
+        let body = fall_back_to_classic(&mut self.encoder, &payload.body, version_of(payload))?;
+        Some(new_payload(RemoteWriteVersion::V1, body))
+    }
+
+    /// Switches to 1.0, and converts `payload`.
+    fn convert_to_v1(&mut self, payload: &Payload) -> Option<Payload> {
+        self.encoder.set_version(RemoteWriteVersion::V1);
+        // A 1.0 receiver cannot confirm native histograms.
+        if self.needs_confirmation
+            && let Some(classic) = self.convert_to_classic(payload)
+        {
+            return Some(classic);
+        }
+        downgrade::convert_body(&payload.body).map(|body| new_payload(RemoteWriteVersion::V1, body))
+    }
+
+    /// Returns whether the receiver has taken `payload` without any of its native histograms, which
+    /// were on trial. Ends the trial if it has written some.
+    fn has_failed_trial(&mut self, payload: &Payload, answer: &Answer<'_>) -> bool {
+        if !self.needs_confirmation || version_of(payload) == RemoteWriteVersion::V1 {
+            return false;
+        }
+        let [samples, histograms] = written_points(answer);
+        self.needs_confirmation = histograms == 0;
+        self.needs_confirmation
+            && (answer.is_success() || (answer.status == 400 && samples > 0))
+            && downgrade::count_points(&payload.body).is_some_and(|[_, sent]| sent > 0)
+    }
+
+    /// Stops waiting for the requests of `generation`, and returns what they sent only once.
+    fn take_sent_once(&mut self, generation: u64) -> Option<SentOnce> {
+        let index = self.pending_index(generation)?;
+        self.pending.remove(index).map(|pending| pending.sent_once)
     }
 
     /// Returns the index of `generation` in `pending`.
@@ -58,20 +107,24 @@ fn version_of(payload: &Payload) -> RemoteWriteVersion {
     if is_v2 { RemoteWriteVersion::V2 } else { RemoteWriteVersion::V1 }
 }
 
+/// Returns the number of samples, and of native histograms, that a 2.0 `answer` reports as written.
+fn written_points(answer: &Answer<'_>) -> [u64; 2] {
+    let [samples_header, histograms_header, _] = RemoteWriteVersion::COUNTED;
+    let count = |name| answer.header(name)?.parse::<u64>().ok();
+    [samples_header, histograms_header].map(|name| count(name).unwrap_or(0))
+}
+
 /// Returns the number of rejected samples and histograms if `answer` reports a partial write.
 ///
 /// Only version 2.0 reports partial writes. The response then has status 400, and its headers give
 /// the number of points that were written. The payload's remaining points were rejected.
 fn rejected_points(payload: &Payload, answer: &Answer<'_>) -> Option<u64> {
-    let [samples_header, histograms_header, _] = RemoteWriteVersion::COUNTED;
-    let count = |name| answer.header(name)?.parse::<u64>().ok();
-    let counts = [samples_header, histograms_header].map(count);
-    let written_points = counts.into_iter().flatten().fold(0, u64::saturating_add);
-    if answer.status != 400 || written_points == 0 || version_of(payload) == RemoteWriteVersion::V1
-    {
+    let written = written_points(answer).into_iter().fold(0, u64::saturating_add);
+    if answer.status != 400 || written == 0 || version_of(payload) == RemoteWriteVersion::V1 {
         return None;
     }
-    downgrade::count_points(&payload.body)?.checked_sub(written_points)
+    let [samples, histograms] = downgrade::count_points(&payload.body)?;
+    (samples + histograms).checked_sub(written)
 }
 
 impl Protocol for RemoteWrite {
@@ -100,6 +153,9 @@ impl Protocol for RemoteWrite {
     fn answered(&mut self, part: Option<Part>, payload: &Payload, answer: &Answer<'_>) -> Verdict {
         let has_counts =
             RemoteWriteVersion::COUNTED.iter().any(|name| answer.header(name).is_some());
+        if has_counts && self.has_failed_trial(payload, answer) {
+            return self.convert_to_classic(payload).map_or(Verdict::Refused, Verdict::Instead);
+        }
         match version_of(payload).answer(answer.status, has_counts) {
             RemoteWriteAnswer::Written => {
                 if let Some(part) = part {
@@ -108,21 +164,12 @@ impl Protocol for RemoteWrite {
                 Verdict::Taken
             }
             RemoteWriteAnswer::FallBack => {
-                // The receiver does not support 2.0. Use 1.0 from now on, and convert this payload.
-                self.encoder.set_version(RemoteWriteVersion::V1);
-                let v1_body = downgrade::convert_body(&payload.body);
-                let fallback = v1_body.map(|body| new_payload(RemoteWriteVersion::V1, body));
-                fallback.map_or(Verdict::Refused, Verdict::Instead)
+                self.convert_to_v1(payload).map_or(Verdict::Refused, Verdict::Instead)
             }
             RemoteWriteAnswer::Refused | RemoteWriteAnswer::TryAgain => {
                 let Some(rejected) = rejected_points(payload, answer) else {
                     return Verdict::Refused;
                 };
-                // The response does not show whether the staleness markers were written, so treat
-                // them as lost and send them again.
-                if let Some(part) = part {
-                    self.lost(part);
-                }
                 let message = String::from_utf8_lossy(answer.body).into_owned();
                 Verdict::Partly { rejected, message }
             }
@@ -138,8 +185,7 @@ impl Protocol for RemoteWrite {
         if !answer.rejects_native_histograms() {
             return None;
         }
-        let classic = fall_back_to_classic(&mut self.encoder, &payload.body, version_of(payload))?;
-        Some(Verdict::Instead(new_payload(RemoteWriteVersion::V1, classic)))
+        self.convert_to_classic(payload).map(Verdict::Instead)
     }
 
     fn finish(&mut self, last: &Arc<Snapshot>, payloads: &mut Vec<Payload>) {
@@ -152,10 +198,16 @@ impl Protocol for RemoteWrite {
 
     fn lost(&mut self, part: Part) {
         self.encoder.lost(part.generation);
-        if let Some(index) = self.pending_index(part.generation)
-            && let Some(pending) = self.pending.remove(index)
+        if let Some(sent_once) = self.take_sent_once(part.generation) {
+            sent_once.send_again(&mut self.encoder);
+        }
+    }
+
+    fn rejected(&mut self, part: Part, resends_markers: bool) {
+        if let Some(sent_once) = self.take_sent_once(part.generation)
+            && resends_markers
         {
-            pending.sent_once.send_again(&mut self.encoder);
+            sent_once.send_again(&mut self.encoder);
         }
     }
 }

@@ -58,7 +58,11 @@ pub enum Method {
 /// counted. However, 401 and 403 are retried if credentials come from a file, so that no data is
 /// lost while the credentials are rotated. OTLP also treats 5xx responses other than 502, 503 and
 /// 504 as permanent. Other failures are retried with exponential backoff, or after the delay in the
-/// `Retry-After` header of a 429 or 503 response.
+/// `Retry-After` header.
+///
+/// No payload holds back the later ones for long. Once ten attempts have got 429, a payload that
+/// gets it is dropped if a later one waits. After ten with a 5xx other than 502, 503 and 504, the
+/// next payload is tried, and the first is dropped only if that one is accepted.
 ///
 /// # Examples
 ///

@@ -10,6 +10,7 @@ use super::gzip;
 use super::metrics::{self, DropReason, FailureReason, Reporter, TargetMetrics};
 use super::protocol::{Part, Payload, Protocol};
 use super::route::Route;
+use super::second_chance::SecondChance;
 use super::spool::Spool;
 use super::status::TargetStatus;
 use super::validated::ValidatedTarget;
@@ -23,7 +24,7 @@ use tachometer_engine::columns::{
 };
 use tachometer_engine::naming::Labels;
 use tachometer_engine::runtime::EngineHandle;
-use tachometer_net::delivery::Status;
+use tachometer_net::delivery::{Patience, Status};
 use tachometer_support::limits::MAX_PUSH_GONE_SERIES;
 
 const PROTOCOL_PANICKED: &str = "its protocol panicked";
@@ -35,6 +36,8 @@ pub(super) struct TargetState {
     /// `None` if self-monitoring metrics are turned off.
     metrics: Option<TargetMetrics>,
     reporter: Reporter,
+    patience: Patience,
+    second_chance: SecondChance,
     /// When to prepare the next snapshot. `None` once the pusher is stopping.
     pub(super) next_push_at: Option<Instant>,
     /// A snapshot to prepare once the earlier payloads have been delivered or dropped.
@@ -109,6 +112,8 @@ impl TargetState {
             target,
             spool,
             metrics,
+            patience: Patience::default(),
+            second_chance: SecondChance::default(),
             deferred_snapshot: None,
             final_snapshot: None,
             sums: tracker.map(LabelSums::with_tracker),
@@ -237,6 +242,7 @@ impl TargetState {
     fn prepare(&mut self, due_snapshot: &DueSnapshot) {
         let snapshot = &self.select_series(due_snapshot);
         self.prepared_generation = snapshot.generation();
+        self.second_chance.prepare(self.prepared_generation, self.spool.oldest_generation());
         self.prepared_payload_count = 0;
 
         let keeps_only_latest = self.target.settings.keeps_only_latest;
@@ -310,9 +316,23 @@ impl TargetState {
         // Requeue all of the snapshot's removed series. Some may have been delivered in another of
         // its payloads, but encoding their final values again does not count them twice.
         let lost = self.queued_removals.pop_front().unwrap_or_default();
-        self.requeue_removed_series(lost);
-        let protocol = &mut self.target.protocol;
-        if catch_unwind(AssertUnwindSafe(|| protocol.lost(part))).is_err() {
+        // What a delta carried is always part of the next one.
+        let is_rejected = reason == DropReason::Refused && !self.target.protocol.waits();
+        let is_resent = !is_rejected || self.second_chance.grant(part.generation);
+        if is_resent {
+            self.requeue_removed_series(lost);
+        }
+        if is_rejected {
+            self.tell_protocol(|protocol| protocol.rejected(part, is_resent));
+        } else {
+            self.tell_protocol(|protocol| protocol.lost(part));
+        }
+    }
+
+    /// Calls `tell`, and counts a panic in it.
+    fn tell_protocol(&mut self, tell: impl FnOnce(&mut dyn Protocol)) {
+        let protocol = &mut *self.target.protocol;
+        if catch_unwind(AssertUnwindSafe(|| tell(protocol))).is_err() {
             self.reporter.count_failure(FailureReason::Panic, PROTOCOL_PANICKED);
         }
     }

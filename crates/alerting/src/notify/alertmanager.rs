@@ -9,6 +9,7 @@ use std::borrow::Borrow;
 use std::time::Duration;
 use tachometer_engine::Error;
 use tachometer_net::client::Client;
+use tachometer_net::delivery::{Outcome, Reason};
 use tachometer_net::settings::Settings;
 use tachometer_net::url::Url;
 use tachometer_query::Labels;
@@ -99,8 +100,14 @@ pub(super) fn deliver_with(client: Client) -> Deliver {
             Notification::Alert(alert) => Some(&**alert),
             _ => None,
         });
-        let is_batch = entries.len() > 1;
-        post(&client, &alerts.collect::<Vec<_>>(), is_batch, timeout)
+        match post(&client, &alerts.collect::<Vec<_>>(), timeout) {
+            // The cause may be a single alert or the size of the batch, so the alerts may be
+            // accepted if they are sent separately.
+            Outcome::Dropped { reason: Reason::Invalid, message } if entries.len() > 1 => {
+                Outcome::Resend { message }
+            }
+            outcome => outcome,
+        }
     })
 }
 

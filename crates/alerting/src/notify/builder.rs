@@ -217,7 +217,7 @@ impl Notifier {
         let settings = &handler.delivery;
         let mut start = |kind, address: &str, deliver: Deliver| {
             let reporter = metrics::reporter(&self.engine, registry, name, address)?;
-            let queue = Queue::new(name, address, settings.queue_capacity, reporter);
+            let queue = Queue::new(name, address, settings, reporter);
             self.endpoints.push(Endpoint::start(kind, queue, settings, deliver)?);
             Ok::<_, Error>(())
         };

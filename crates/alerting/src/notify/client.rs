@@ -2,20 +2,11 @@
 
 use serde::Serialize;
 use std::time::Duration;
-use tachometer_engine::runtime::unix_now;
 use tachometer_net::client::{Client, Failure, Method};
-use tachometer_net::delivery::{Outcome, Reason, parse_retry_after};
+use tachometer_net::delivery::{Content, Outcome, Reason};
 
 /// Posts `body` and waits up to `timeout` for the response.
-///
-/// `is_batch` means that the body has several notifications. If the server rejects such a body, the
-/// outcome may be [`Outcome::Resend`], after which the notifications are sent one at a time.
-pub(super) fn post(
-    client: &Client,
-    body: &impl Serialize,
-    is_batch: bool,
-    timeout: Duration,
-) -> Outcome {
+pub(super) fn post(client: &Client, body: &impl Serialize, timeout: Duration) -> Outcome {
     let body = match serde_json::to_vec(body) {
         Ok(body) => body,
         Err(error) => return Outcome::refused(error.to_string()),
@@ -35,23 +26,14 @@ pub(super) fn post(
         "" => format!("{origin} responded with {status}"),
         details => format!("{origin} responded with {status}: {details}"),
     };
-    if matches!(status, 408 | 429 | 500..=599) || response.is_retryable_auth_failure() {
-        let retry_after =
-            response.header("retry-after").and_then(|value| parse_retry_after(value, unix_now()));
-        return Outcome::Failed { reason: Reason::RetryableStatus, message, retry_after };
+    if response.is_retryable_auth_failure() {
+        return Outcome::failed(Reason::RetryableStatus, message);
     }
-
-    let advice = match status {
-        300..=399 => "redirects are not followed; configure the final URL",
-        401 | 403 => "check the handler's credentials",
-        404 | 405 => "check the path of the URL",
-        _ => "the receiver rejected the message",
-    };
-    let message = format!("{message}; {advice}");
-    // These statuses may be caused by a single alert or by the size of the batch, so the alerts may
-    // be accepted if they are sent separately.
-    if is_batch && matches!(status, 400 | 413 | 422) {
-        return Outcome::Resend { message };
+    match Content::Notifications.outcome(status, response.header("retry-after"), message) {
+        Outcome::Dropped { reason, message } => {
+            let message = format!("{message}; firing alerts are sent again until it accepts them");
+            Outcome::Dropped { reason, message }
+        }
+        outcome => outcome,
     }
-    Outcome::refused(message)
 }

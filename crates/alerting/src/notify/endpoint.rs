@@ -4,9 +4,9 @@
 use super::notification::Notification;
 use super::queue::Queue;
 use super::settings::DeliverySettings;
-use super::tracker::DueNotifications;
+use super::tracker::{DueNotifications, Tracker};
 use super::{log, webhook};
-use crate::rules::AlertState;
+use crate::rules::{AlertState, Rules};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
@@ -57,7 +57,7 @@ impl Endpoint {
                     message: "it panicked".to_owned(),
                 });
                 let mut delivery = mailbox.lock();
-                delivery.queue.finish_attempt(&outcome);
+                let outcome = delivery.queue.finish_attempt(outcome);
                 delivery.finish_attempt(&outcome);
             });
             mailbox.lock().queue.close();
@@ -70,8 +70,21 @@ impl Endpoint {
         Ok(Endpoint { kind, worker: worker.map_err(spawn_error)? })
     }
 
+    /// Queues the firing alerts that this endpoint has missed, if it is time to send them again.
+    pub(super) fn enqueue_missed(&self, now_ms: i64, tracker: &Tracker, rules: &Rules) {
+        let missed = self.worker.mailbox().lock().queue.missed(now_ms, |it| tracker.is_firing(it));
+        if let Some((alerts, max_len)) = missed {
+            self.enqueue_with(&tracker.repeat(now_ms, &alerts, rules), max_len);
+        }
+    }
+
     /// Queues the notifications in `due` that are of this endpoint's kind.
     pub(super) fn enqueue(&self, due: &DueNotifications) {
+        self.enqueue_with(due, usize::MAX);
+    }
+
+    /// Like [`enqueue`](Self::enqueue), with at most `max_len` alerts in a webhook's message.
+    fn enqueue_with(&self, due: &DueNotifications, max_len: usize) {
         let mut entries = Vec::new();
         match self.kind {
             NotificationKind::Alerts { handler_index } => {
@@ -81,7 +94,7 @@ impl Endpoint {
             NotificationKind::Groups { max_alerts, ref key } => {
                 for change in &due.group_changes {
                     let change = webhook::without_repeats(change, key);
-                    let messages = webhook::messages(&change, max_alerts);
+                    let messages = webhook::messages(&change, max_alerts.min(max_len));
                     entries.extend(messages.map(Arc::new).map(Notification::Group));
                 }
             }

@@ -78,13 +78,12 @@ impl Faults {
     }
 
     /// Returns the changes to send after an evaluation. `firing` has all alerts that were reported
-    /// as firing. Those in `dropped` were lost from a queue, and are not held.
+    /// as firing.
     pub(super) fn select<'a>(
         &mut self,
         now_ms: i64,
         changed: Vec<ReportedAlert>,
         firing: impl Iterator<Item = &'a ReportedAlert>,
-        dropped: &HashSet<Labels>,
         rules: &Rules,
     ) -> Changes {
         let mut due = self.hold(now_ms, changed);
@@ -98,8 +97,8 @@ impl Faults {
         // A full message of resolutions is sent, which bounds the memory if labels keep changing.
         let resolved = self.held.values().filter(|held| !held.change.is_firing()).count();
         let is_full = resolved >= MAX_WEBHOOK_ALERTS;
-        for (labels, held) in &self.held {
-            let is_due = is_full || dropped.contains(labels) || self.is_due(now_ms, held, &urgent);
+        for held in self.held.values() {
+            let is_due = is_full || self.is_due(now_ms, held, &urgent);
             if is_due && !held.change.is_silenced {
                 due.get_or_default(group_of(&held.change));
             }

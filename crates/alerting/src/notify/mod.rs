@@ -12,6 +12,7 @@ mod endpoint;
 mod faults;
 mod log;
 mod metrics;
+mod missed;
 mod notification;
 mod pending;
 mod queue;
@@ -31,7 +32,6 @@ pub use webhook::Webhook;
 
 use crate::rules::{Evaluation, RuleObserver, Rules};
 use endpoint::Endpoint;
-use std::collections::HashSet;
 use std::time::Duration;
 use tachometer_engine::Engine;
 use tachometer_engine::runtime::EngineHandle;
@@ -122,12 +122,10 @@ impl RuleObserver for Notifier {
         }
         // The lock is held throughout, so that the queues stay in evaluation order.
         let mut tracker = self.tracker.lock();
-        // Collect the firing alerts that full queues have dropped, so that they are reported again.
-        let mut dropped_alerts = HashSet::new();
         for endpoint in &self.endpoints {
-            endpoint.worker.mailbox().lock().queue.take_dropped_alerts(&mut dropped_alerts);
+            endpoint.enqueue_missed(now_ms, &tracker, rules);
         }
-        let due = tracker.process_evaluation(now_ms, evaluation, rules, &dropped_alerts);
+        let due = tracker.process_evaluation(now_ms, evaluation, rules);
         for endpoint in &self.endpoints {
             endpoint.enqueue(&due);
         }

@@ -2,20 +2,23 @@
 //! evaluates rules fills the queue, and the endpoint's thread drains it.
 //!
 //! Notifications stay queued while they are in flight, so that they keep their position after a
-//! failure. The notifications in flight are always at the front, up to `last_in_flight`. Alerts for
-//! Alertmanager are resent periodically, and a resent alert replaces its queued copy.
+//! failure. The notifications in flight are at the front, up to `last_in_flight`, except for
+//! one that they have overtaken. Alerts for Alertmanager are resent periodically, and a resent
+//! alert replaces its queued copy.
 //!
 //! A full queue drops the oldest notification that reports only resolved alerts. If there is none,
 //! it drops the oldest notification. A notification in flight is never dropped.
 //!
 //! If a dropped notification was the only report that an alert is firing, the queue remembers the
-//! alert so that it can be reported later. See [`Queue::take_dropped_alerts`].
+//! alert so that it can be reported later. See [`MissedAlerts`].
 
 use super::metrics::{DropReason, Reporter};
+use super::missed::MissedAlerts;
 use super::notification::{AlertKey, Notification};
+use super::settings::DeliverySettings;
 use super::status::HandlerStatus;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
-use tachometer_net::delivery::{self, Outcome, Reason, Status};
+use tachometer_net::delivery::{self, Outcome, Patience, Reason, Status};
 use tachometer_query::Labels;
 use tachometer_support::limits::MAX_NOTIFY_BATCH;
 
@@ -26,9 +29,10 @@ pub(super) struct Queue {
     /// The maximum number of alerts in `entries`.
     capacity: usize,
     entries: Entries,
-    /// The labels of firing alerts whose notifications were dropped. An alert is removed when a
-    /// newer notification about it is queued.
-    dropped_alerts: HashSet<Labels>,
+    missed: MissedAlerts,
+    patience: Patience,
+    /// The position of the entry that the next attempt, or the one in progress, skips.
+    overtaken: Option<u64>,
     /// Entries up to this position are sent one at a time, because their batch was rejected.
     unbatched_until: Option<u64>,
     /// Whether new entries are dropped.
@@ -54,13 +58,20 @@ struct Entries {
 }
 
 impl Queue {
-    pub(super) fn new(handler: &str, endpoint: &str, capacity: usize, reporter: Reporter) -> Queue {
+    pub(super) fn new(
+        handler: &str,
+        endpoint: &str,
+        settings: &DeliverySettings,
+        reporter: Reporter,
+    ) -> Queue {
         Queue {
             handler: handler.to_owned(),
             endpoint: endpoint.to_owned(),
-            capacity,
+            capacity: settings.queue_capacity,
             entries: Entries::default(),
-            dropped_alerts: HashSet::new(),
+            missed: MissedAlerts::new(settings.max_backoff),
+            patience: Patience::default(),
+            overtaken: None,
             unbatched_until: None,
             is_closed: false,
             reporter,
@@ -73,18 +84,11 @@ impl Queue {
             return self.drop_at_shutdown(entries.len());
         }
         for entry in entries {
-            for (labels, _) in entry.alerts_sent_once() {
-                self.dropped_alerts.remove(labels);
-            }
             self.entries.insert(entry);
             while self.entries.alert_count > self.capacity
                 && let Some(dropped) = self.entries.evict()
             {
-                for (labels, is_firing) in dropped.alerts_sent_once() {
-                    if is_firing {
-                        self.dropped_alerts.insert(labels.clone());
-                    }
-                }
+                self.missed.add(&dropped);
                 self.reporter.count_dropped(DropReason::Full, 1);
                 self.reporter.log_data_loss(
                     "its queue is full; restore the receiver or raise the queue's size",
@@ -94,29 +98,73 @@ impl Queue {
         self.reporter.set_queue_length(self.entries.by_position.len());
     }
 
-    /// Takes the firing alerts whose notifications were dropped, so that they can be queued again.
-    /// Does nothing until the queue is empty, because the alerts might otherwise be dropped again.
-    pub(super) fn take_dropped_alerts(&mut self, dropped_alerts: &mut HashSet<Labels>) {
-        if self.entries.by_position.is_empty() {
-            dropped_alerts.extend(std::mem::take(&mut self.dropped_alerts));
-        }
+    /// Returns the missed alerts that are to be queued again at the evaluation at `now_ms`, and the
+    /// maximum number in a message. Waits until the queue is empty, because they might otherwise be
+    /// dropped again, or be in it already.
+    pub(super) fn missed(
+        &mut self,
+        now_ms: i64,
+        is_firing: impl Fn(&Labels) -> bool,
+    ) -> Option<(Vec<Labels>, usize)> {
+        self.missed.advance(now_ms, is_firing);
+        self.reporter.set_behind(!self.missed.is_empty());
+        let is_idle = self.entries.by_position.is_empty() && !self.is_closed;
+        if is_idle { self.missed.take_due() } else { None }
     }
 
-    /// Applies the outcome of an attempt to the entries in flight.
-    pub(super) fn finish_attempt(&mut self, outcome: &Outcome) {
-        if let Outcome::Resend { .. } = outcome {
-            self.unbatched_until = self.entries.last_in_flight;
+    /// Applies the result of an attempt to the entries in flight, and returns its outcome.
+    pub(super) fn finish_attempt(&mut self, outcome: Outcome) -> Outcome {
+        let outcome = self.patience.review(outcome, self.entries.by_position.len() > 1);
+        let overtaken = self.overtaken.take();
+        let first = self.entries.by_position.first_key_value().map(|(position, _)| *position);
+        match outcome {
+            Outcome::Overtaken { .. } if first == self.entries.last_in_flight => {
+                self.overtaken = first;
+            }
+            // A batch is taken apart before any of its alerts is passed over.
+            Outcome::Overtaken { .. } | Outcome::Resend { .. } => {
+                self.unbatched_until = self.entries.last_in_flight;
+            }
+            _ => {}
         }
-        let is_retried = matches!(outcome, Outcome::Failed { .. } | Outcome::Resend { .. });
-        let removed_count = self.entries.remove_in_flight(is_retried);
-        self.reporter.report(outcome, removed_count);
-        if let Outcome::Dropped { reason, .. } = outcome {
-            let reason =
-                if *reason == Reason::Panic { DropReason::Panic } else { DropReason::Refused };
-            self.reporter.count_dropped(reason, removed_count);
+
+        let is_retried = !matches!(outcome, Outcome::Delivered | Outcome::Dropped { .. });
+        let removed = self.entries.remove_in_flight(overtaken, is_retried);
+        match outcome {
+            Outcome::Delivered => self.finish_delivery(&removed, overtaken),
+            Outcome::Dropped { reason: Reason::Panic, .. } => {
+                // A callback has seen these, and would only panic again.
+                for entry in &removed {
+                    self.missed.remove(entry);
+                }
+                self.reporter.count_dropped(DropReason::Panic, removed.len() as u64);
+            }
+            Outcome::Dropped { reason, .. } => {
+                for entry in &removed {
+                    self.missed.add_refused(entry, reason == Reason::Invalid);
+                }
+                self.reporter.count_dropped(DropReason::Refused, removed.len() as u64);
+            }
+            _ => {}
         }
+        self.reporter.report(&outcome, removed.len() as u64);
+        self.reporter.set_behind(!self.missed.is_empty());
         if !self.is_closed {
             self.reporter.set_queue_length(self.entries.by_position.len());
+        }
+        outcome
+    }
+
+    /// Drops the entry that the `accepted` ones have overtaken, and updates the missed alerts.
+    fn finish_delivery(&mut self, accepted: &[Notification], overtaken: Option<u64>) {
+        if let Some(entry) = overtaken.and_then(|position| self.entries.remove(position)) {
+            self.missed.add_refused(&entry, false);
+            self.reporter.set_behind(!self.missed.is_empty());
+            self.reporter.report_overtaken();
+            self.reporter.count_dropped(DropReason::Refused, 1);
+        }
+        for entry in accepted {
+            self.missed.remove(entry);
         }
     }
 
@@ -126,7 +174,6 @@ impl Queue {
             return;
         }
         let undelivered_count = std::mem::take(&mut self.entries).by_position.len();
-        self.dropped_alerts = HashSet::new();
         self.drop_at_shutdown(undelivered_count);
         // The queue length metric goes to zero, but the final status must still show how many
         // entries were not delivered.
@@ -161,14 +208,18 @@ impl delivery::Queue for Queue {
     /// A batch ends before a second entry for the same alert, so that the alert's updates arrive in
     /// order.
     fn next_batch(&mut self) -> Option<Vec<Notification>> {
-        let (first_position, first) = self.entries.by_position.first_key_value()?;
+        // The entries behind an overtaken one may have been evicted since.
+        let by_position = &self.entries.by_position;
+        self.overtaken.take_if(|position| by_position.range(*position + 1..).next().is_none());
+        let start = self.overtaken.map_or(0, |position| position + 1);
+        let (first_position, first) = by_position.range(start..).next()?;
         let is_batched = matches!(first, Notification::Alert(_))
             && self.unbatched_until.is_none_or(|last| *first_position > last);
         let max_len = if is_batched { MAX_NOTIFY_BATCH } else { 1 };
 
         let mut labels_in_batch = HashSet::new();
         let mut batch = Vec::new();
-        for (position, entry) in self.entries.by_position.iter().take(max_len) {
+        for (position, entry) in self.entries.by_position.range(start..).take(max_len) {
             if let Notification::Alert(alert) = entry
                 && !labels_in_batch.insert(&alert.labels)
             {
@@ -230,20 +281,17 @@ impl Entries {
         self.remove(position)
     }
 
-    /// Removes the entries in flight, and returns the number removed. If `is_retried`, an entry
-    /// stays queued for the next attempt, unless a newer copy of it is queued.
-    fn remove_in_flight(&mut self, is_retried: bool) -> u64 {
-        let Some(last_in_flight) = self.last_in_flight.take() else { return 0 };
+    /// Removes and returns the entries in flight, which exclude the `overtaken` one. If
+    /// `is_retried`, an entry stays queued for the next attempt, unless a newer copy is queued.
+    fn remove_in_flight(&mut self, overtaken: Option<u64>, is_retried: bool) -> Vec<Notification> {
+        let Some(last_in_flight) = self.last_in_flight.take() else { return Vec::new() };
         let mut finished_positions = Vec::new();
         for (position, entry) in self.by_position.range(..=last_in_flight) {
             let is_latest = entry.key().is_none_or(|key| self.by_key.get(&key) == Some(position));
-            if !(is_retried && is_latest) {
+            if Some(*position) != overtaken && !(is_retried && is_latest) {
                 finished_positions.push(*position);
             }
         }
-        for position in &finished_positions {
-            self.remove(*position);
-        }
-        finished_positions.len() as u64
+        finished_positions.into_iter().filter_map(|position| self.remove(position)).collect()
     }
 }

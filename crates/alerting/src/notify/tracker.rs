@@ -95,21 +95,18 @@ impl TrackedAlert {
 }
 
 impl Tracker {
-    /// Returns the notifications that are due after this evaluation. `dropped_alerts` holds the
-    /// firing alerts whose notifications were dropped.
+    /// Returns the notifications that are due after this evaluation.
     pub(super) fn process_evaluation(
         &mut self,
         now_ms: i64,
         evaluation: &Evaluation,
         rules: &Rules,
-        dropped_alerts: &HashSet<Labels>,
     ) -> DueNotifications {
         let Tracker { subscriptions, alerts, ledger, faults, .. } = self;
         let ledger = ledger.get_or_insert_with(|| rules.ledgers.claim());
         let mut round = Round {
             now_ms,
             rules,
-            dropped_alerts,
             subscriptions,
             ledger,
             due: DueNotifications::default(),
@@ -171,10 +168,40 @@ impl Tracker {
             }
             self.external_url = rules.settings().external_url.trim_end_matches('/').into();
             let firing = self.alerts.values().filter_map(|tracked| tracked.reported.as_ref());
-            let changes = self.faults.select(now_ms, changed, firing, dropped_alerts, rules);
+            let changes = self.faults.select(now_ms, changed, firing, rules);
             due.group_changes = self.group_changes(changes);
         }
         due
+    }
+
+    /// Returns whether the alert with these labels was last reported as firing.
+    pub(super) fn is_firing(&self, labels: &Labels) -> bool {
+        self.alerts.get(labels).is_some_and(|tracked| tracked.reported.is_some())
+    }
+
+    /// Reports those of the `missed` alerts again that are firing and not silenced.
+    pub(super) fn repeat(&self, now_ms: i64, missed: &[Labels], rules: &Rules) -> DueNotifications {
+        let (mut notices, mut changes) = (Vec::new(), Changes::new());
+        let firing = missed.iter().filter_map(|labels| self.alerts.get(labels)?.reported.as_ref());
+        for reported in firing.filter(|reported| !rules.is_silenced(&reported.alert, now_ms)) {
+            let (identity, alert) = (&reported.incident.identity, &reported.alert);
+            notices.push(Arc::new(Notice {
+                time_ms: now_ms,
+                file: identity.file.clone(),
+                group: identity.group.clone(),
+                rule: alert.labels.get("alertname").unwrap_or_default().to_owned(),
+                from: AlertState::Pending,
+                to: AlertState::Firing,
+                alert: alert.clone(),
+            }));
+            let change = ReportedAlert { is_repeat: false, ..reported.clone() };
+            changes.get_or_default(identity.webhook_group()).push(change);
+        }
+        DueNotifications {
+            postable_alerts: vec![Vec::new(); self.subscriptions.resend_delays_ms.len()],
+            notices,
+            group_changes: self.group_changes(changes),
+        }
     }
 
     /// Returns the notifications that are due because the notifier stops.

@@ -45,7 +45,9 @@ use tachometer_support::sorted_map::SortedMap;
 /// An alert keeps the group and the external labels with which it fired until it resolves. It is
 /// also reported as resolved if a longer `for` makes it pending again.
 ///
-/// Delivery is at least once: a message is sent again if its response is lost.
+/// Delivery is at least once: a message is sent again if its response is lost. If a message is
+/// refused, its alerts are sent again after the longest [retry](Webhook::retry) delay, for as long
+/// as they fire and are not accepted.
 ///
 /// ```
 /// use tachometer::notify::Webhook;
@@ -110,8 +112,7 @@ pub(super) fn messages(
 pub(super) fn deliver_with(client: Client, receiver: String, key: Arc<str>) -> Deliver {
     Box::new(move |entries, timeout| {
         let [Notification::Group(message)] = entries else { return Outcome::Delivered };
-        let is_batch = false;
-        let outcome = post(&client, &Body::new(message, &receiver), is_batch, timeout);
+        let outcome = post(&client, &Body::new(message, &receiver), timeout);
         if matches!(outcome, Outcome::Delivered) {
             for reported in message.alerts() {
                 reported.incident.update(|progress| {

@@ -22,6 +22,7 @@ pub fn fall_back_to_classic(
     version: RemoteWriteVersion,
 ) -> Option<Vec<u8>> {
     encoder.messages.format.classic_histograms = true;
+    encoder.has_chosen_histograms = true;
     let layout = &encoder.messages.layout;
     let is_v2 = version == RemoteWriteVersion::V2;
     let message = downgrade::decompress(body)?;

@@ -18,13 +18,20 @@ pub fn convert_body(body: &[u8]) -> Option<Vec<u8>> {
     snap::raw::Encoder::new().compress_vec(&convert_message(&decompress(body)?)?).ok()
 }
 
-/// Counts the samples and histograms in the compressed body of a 2.0 request.
-pub fn count_points(body: &[u8]) -> Option<u64> {
+/// Counts the samples, and the native histograms, in the compressed body of a 2.0 request.
+pub fn count_points(body: &[u8]) -> Option<[u64; 2]> {
     let message = decompress(body)?;
     // Field 5 of a request is a series. In a series, field 2 is a sample and field 3 a histogram.
     let series = Fields::new(&message).filter_map(|field| field.bytes(5));
-    let points = series.flat_map(Fields::new).filter(|field| matches!(field.number, 2 | 3));
-    Some(points.count() as u64)
+    let mut counts = [0, 0];
+    for field in series.flat_map(Fields::new) {
+        match field.number {
+            2 => counts[0] += 1,
+            3 => counts[1] += 1,
+            _ => {}
+        }
+    }
+    Some(counts)
 }
 
 /// Decompresses a request body. Returns `None` if it is not valid Snappy data or is too large.

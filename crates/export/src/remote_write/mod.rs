@@ -56,9 +56,9 @@ fn later_than(previous: Option<u64>, time_ms: u64) -> u64 {
 /// Keep one encoder for each receiver and reuse it, because it tracks what the previous request
 /// contained.
 ///
-/// - Histograms are sent as native histograms. Use
-///   [classic](RemoteWriteEncoder::classic_histograms) histograms for receivers that do not support
-///   them. Float histograms are always classic.
+/// - In 1.0, histograms are [classic](RemoteWriteEncoder::classic_histograms) by default, because a
+///   receiver may discard native ones silently. In 2.0, whose responses say how many were written,
+///   they are native by default. Float histograms are always classic.
 /// - A series that disappears is ended with one staleness marker. [`end`](RemoteWriteEncoder::end)
 ///   ends all series.
 /// - Each exemplar is sent once, with `trace_id` and `span_id`, and with the timestamp of the first
@@ -100,6 +100,8 @@ fn later_than(previous: Option<u64>, time_ms: u64) -> u64 {
 /// ```
 pub struct RemoteWriteEncoder {
     messages: MessageEncoder,
+    /// Whether the form of histograms was chosen, so that it no longer follows the version.
+    has_chosen_histograms: bool,
     snappy: snap::raw::Encoder,
     bodies: Bodies,
 }
@@ -166,9 +168,11 @@ impl RemoteWriteEncoder {
             bytes: DEFAULT_REMOTE_WRITE_BYTES,
             buckets: DEFAULT_REMOTE_WRITE_BUCKETS,
         };
+        let classic_histograms = version == RemoteWriteVersion::V1;
         RemoteWriteEncoder {
+            has_chosen_histograms: false,
             messages: MessageEncoder {
-                format: SeriesFormat { version, classic_histograms: false },
+                format: SeriesFormat { version, classic_histograms },
                 limits,
                 plan: SeriesPlan::default(),
                 exemplars: ExemplarTracker::default(),
@@ -188,10 +192,11 @@ impl RemoteWriteEncoder {
     /// Sets whether histograms are sent as classic histograms: `_bucket` series with an `le` label,
     /// `_sum` and `_count`.
     ///
-    /// Use this for receivers that do not support native histograms, such as VictoriaMetrics, which
-    /// silently drops them.
+    /// The default is `true` in 1.0 and `false` in 2.0. Pass `false` only if the receiver stores
+    /// native histograms: some, such as VictoriaMetrics 1.79, accept and discard them.
     pub fn classic_histograms(mut self, classic: bool) -> Self {
         self.messages.format.classic_histograms = classic;
+        self.has_chosen_histograms = true;
         self
     }
 
@@ -229,15 +234,19 @@ impl RemoteWriteEncoder {
     }
 
     /// Switches to another protocol version, for example after [`RemoteWriteAnswer::FallBack`]. The
-    /// encoder keeps its record of the previous request.
+    /// encoder keeps its record of the previous request. Histograms take the version's default
+    /// form, unless [one was chosen](RemoteWriteEncoder::classic_histograms).
     pub fn set_version(&mut self, version: RemoteWriteVersion) {
         self.messages.format.version = version;
+        if !self.has_chosen_histograms {
+            self.messages.format.classic_histograms = version == RemoteWriteVersion::V1;
+        }
     }
 
-    /// Reports that a request for the snapshot with this `generation` was dropped.
+    /// Reports that a request for the snapshot with this `generation` was dropped unanswered.
     ///
     /// Any exemplars that the request may have contained are sent again with the next snapshot.
-    /// Receivers discard the duplicates.
+    /// Do not call this after a refusal: a receiver may refuse an exemplar that it already has.
     pub fn lost(&mut self, generation: u64) {
         self.messages.exemplars.mark_lost(generation);
     }
@@ -271,7 +280,7 @@ impl RemoteWriteEncoder {
 
     /// Encodes the prepared requests for `snapshot`, and returns their compressed bodies.
     fn write_bodies(&mut self, snapshot: &Snapshot) -> RemoteWriteRequests<'_> {
-        let RemoteWriteEncoder { messages, snappy, bodies } = self;
+        let RemoteWriteEncoder { messages, snappy, bodies, .. } = self;
         bodies.bytes.clear();
         bodies.ends.clear();
         messages.write(snapshot, &mut |message| bodies.push(snappy, message));

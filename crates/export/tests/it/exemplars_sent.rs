@@ -154,7 +154,7 @@ fn an_exemplar_is_sent_once_and_resent_after_a_loss() {
         let (registry, clock) = (Registry::new(), ManualClock::at(1_700_000_000 * SECOND));
         let engine = manual_engine_with_clock(&registry, &clock);
         let wait = wait_histogram(&registry);
-        let mut encoder = RemoteWriteEncoder::new(version);
+        let mut encoder = RemoteWriteEncoder::new(version).classic_histograms(false);
         let next_snapshot = || {
             clock.advance(SECOND);
             engine.refresh()
@@ -248,7 +248,10 @@ fn symbols_are_not_duplicated_however_requests_are_split() {
     }
     let snapshot = engine.refresh();
     let encode = |version, bytes: usize, series: usize| {
-        let encoder = RemoteWriteEncoder::new(version).max_bytes(bytes).max_series(series);
+        let encoder = RemoteWriteEncoder::new(version)
+            .classic_histograms(false)
+            .max_bytes(bytes)
+            .max_series(series);
         let mut encoder = encoder;
         let requests = requests(&mut encoder, &snapshot);
         (requests.len(), Vec::from_iter(requests.into_iter().flat_map(|request| request.series)))
@@ -416,7 +419,7 @@ fn first_request(encoder: &mut RemoteWriteEncoder) -> (Vec<u8>, Vec<(Exemplar, u
 #[test]
 fn a_request_that_is_converted_to_classic_histograms_keeps_its_exemplars() {
     for version in [V1, V2] {
-        let mut encoder = RemoteWriteEncoder::new(version);
+        let mut encoder = RemoteWriteEncoder::new(version).classic_histograms(false);
         let (body, _) = first_request(&mut encoder);
         let body = fall_back_to_classic(&mut encoder, &body, version).unwrap();
         let request = decode_request(V1, &snap::raw::Decoder::new().decompress_vec(&body).unwrap());

@@ -249,7 +249,8 @@ fn prometheus_scrapes_each_exemplar_once() {
 fn prometheus_receives_each_exemplar_once() {
     for is_summed in [false, true] {
         let prometheus = Prometheus::with_arguments(None, &["--web.enable-remote-write-receiver"]);
-        let (mut peers, mut encoder) = (Peers::new(is_summed), RemoteWriteEncoder::new(V1));
+        let (mut peers, mut encoder) =
+            (Peers::new(is_summed), RemoteWriteEncoder::new(V1).classic_histograms(false));
         for values in STEPS {
             post(prometheus.address(), encoder.encode(&peers.step(values)));
         }

@@ -91,7 +91,8 @@ fn both_versions_match_the_protobuf_exposition() {
     let families = protobuf::families(&scrape_body).unwrap();
     let time = snapshot.unix_time().as_millis() as u64;
     for version in [V1, V2] {
-        let mut encoder = RemoteWriteEncoder::new(version).max_buckets(usize::MAX);
+        let mut encoder =
+            RemoteWriteEncoder::new(version).classic_histograms(false).max_buckets(usize::MAX);
         let [request] = &requests(&mut encoder, &snapshot)[..] else {
             panic!("more than one request")
         };
@@ -145,7 +146,7 @@ fn both_versions_match_the_protobuf_exposition() {
 fn a_native_histogram_has_no_more_buckets_than_its_limit() {
     let snapshot = manual_engine(&registry()).refresh();
     let native = |limit: usize| {
-        let mut encoder = RemoteWriteEncoder::new(V1).max_buckets(limit);
+        let mut encoder = RemoteWriteEncoder::new(V1).classic_histograms(false).max_buckets(limit);
         let series = all_series(&mut encoder, &snapshot).into_iter();
         let all = series.flat_map(|series| series.histograms);
         all.max_by_key(|histogram| histogram.native.len()).unwrap()
@@ -208,15 +209,18 @@ fn many_series_are_split_into_requests_within_the_limits() {
     }
     let snapshot = manual_engine(&registry).refresh();
     for version in [V1, V2] {
-        let unsplit = all_series(&mut RemoteWriteEncoder::new(version), &snapshot);
+        let unsplit =
+            all_series(&mut RemoteWriteEncoder::new(version).classic_histograms(false), &snapshot);
         assert_eq!(unsplit.len(), snapshot.len());
-        let mut limited_series = RemoteWriteEncoder::new(version).max_series(7);
+        let mut limited_series =
+            RemoteWriteEncoder::new(version).classic_histograms(false).max_series(7);
         let split = requests(&mut limited_series, &snapshot);
         assert!(split.iter().all(|request| request.series.len() + request.metadata.len() <= 7));
         assert!(split.len() >= unsplit.len() / 7);
         assert_eq!(Vec::from_iter(split.into_iter().flat_map(|request| request.series)), unsplit);
 
-        let mut limited_bytes = RemoteWriteEncoder::new(version).max_bytes(4_000);
+        let mut limited_bytes =
+            RemoteWriteEncoder::new(version).classic_histograms(false).max_bytes(4_000);
         let (mut sizes, mut split) = (Vec::new(), Vec::new());
         limited_bytes.encode_messages(&snapshot, |message| {
             let request = decode_request(version, message);
@@ -229,7 +233,8 @@ fn many_series_are_split_into_requests_within_the_limits() {
         assert!(large.iter().all(|size| size.1 == 1), "{large:?}");
         assert!(sizes.len() > 5 && large.len() <= 3, "{sizes:?}");
 
-        let mut singletons = RemoteWriteEncoder::new(version).max_bytes(1);
+        let mut singletons =
+            RemoteWriteEncoder::new(version).classic_histograms(false).max_bytes(1);
         let singletons = requests(&mut singletons, &snapshot);
         let entry_count = |request: &Request| request.series.len() + request.metadata.len();
         assert!(singletons.iter().all(|request| entry_count(request) == 1));
@@ -312,7 +317,7 @@ fn falling_back_to_version_1_resends_staleness_markers_and_metadata() {
     reduced.gauge("load_ratio", "Load.").unwrap().set(1.0);
     clock.advance(SECOND);
     let reduced = manual_engine_with_clock(&reduced, &clock).refresh();
-    let mut encoder = RemoteWriteEncoder::new(V2);
+    let mut encoder = RemoteWriteEncoder::new(V2).classic_histograms(false);
     all_series(&mut encoder, &full);
     let markers = stale_series(&all_series(&mut encoder, &reduced));
     assert_eq!(V2.answer(415, false), RemoteWriteAnswer::FallBack);
@@ -349,7 +354,7 @@ fn responses_are_classified_as_the_specification_requires() {
 fn timestamps_are_unique_and_metadata_is_sent_each_minute() {
     let (registry, clock) = (registry(), ManualClock::at(1_700_000_000 * SECOND));
     let engine = manual_engine_with_clock(&registry, &clock);
-    let mut encoder = RemoteWriteEncoder::new(V1);
+    let mut encoder = RemoteWriteEncoder::new(V1).classic_histograms(false);
     // Returns the request's timestamp in milliseconds, and the number of families whose metadata it
     // has. `registry` has six families.
     let mut send = |engine: &Engine| {
@@ -377,7 +382,8 @@ fn an_empty_label_and_a_missing_label_are_sent_as_one_series() {
     registry.counter("sent_total", "Sent.").unwrap().add(5);
     let snapshot = manual_engine(&registry).refresh();
     for version in [V1, V2] {
-        let series = all_series(&mut RemoteWriteEncoder::new(version), &snapshot);
+        let series =
+            all_series(&mut RemoteWriteEncoder::new(version).classic_histograms(false), &snapshot);
         let sent: Vec<_> = series.iter().map(|s| (s.label("key"), s.samples[0].0)).collect();
         // The counts of the empty label (1) and of the missing label (5) add up to 6.
         assert_eq!(sent, [(None, 6.0), (Some("x"), 2.0)]);

@@ -2,18 +2,24 @@
 //!
 //! Each endpoint has a thread that calls [`run`]. The loop decides when to send: one attempt at a
 //! time, with a backoff after each failure. The endpoint's [`Queue`] decides what to send and what
-//! to drop. A [`Reporter`] turns each [`Outcome`] into status, metrics and log messages.
+//! to drop. [`Content`] turns an HTTP status into an [`Outcome`], [`Patience`] keeps one batch from
+//! holding back the others, and a [`Reporter`] turns each outcome into status, metrics and log
+//! messages.
 //!
 //! At shutdown, a final flush keeps sending until the queue is empty or a deadline passes.
 
 mod backoff;
 mod label;
 mod outcome;
+mod patience;
 mod reporter;
+mod response;
 
 pub use backoff::{Backoff, parse_retry_after, with_jitter};
 pub use outcome::{Outcome, Reason};
+pub use patience::Patience;
 pub use reporter::{LogPhrases, Metrics, Reporter, Status};
+pub use response::Content;
 
 use crate::client::Deadline;
 use std::time::{Duration, Instant};
@@ -84,6 +90,8 @@ impl<Q: Queue> Delivery<Q> {
             Outcome::Failed { retry_after, .. } => {
                 self.backoff.record_failure(*retry_after, Instant::now());
             }
+            // The next batch gets its turn at once, but the endpoint has not recovered.
+            Outcome::Overtaken { .. } | Outcome::Dropped { reason: Reason::Throttled, .. } => {}
             // The endpoint has responded, so there is no need to back off.
             _ => self.backoff.reset(),
         }

@@ -17,6 +17,12 @@ pub enum Outcome {
         /// The delay that the endpoint requested.
         retry_after: Option<Duration>,
     },
+    /// The batch stays queued, and the next one is tried at once. If the endpoint accepts that one,
+    /// this one is dropped. See [`Patience`](super::Patience).
+    Overtaken {
+        /// A description without secrets.
+        message: String,
+    },
     /// The endpoint rejected the batch, which is re-encoded and resent immediately.
     Resend {
         /// A description without secrets.
@@ -46,8 +52,14 @@ pub enum Reason {
     Closed,
     /// The response is invalid or too large.
     Malformed,
-    /// The status allows a retry, as 429 and 503 do.
+    /// The status says that the endpoint accepts nothing for now, as 503 does.
     RetryableStatus,
+    /// The status says that a limit is reached, which may be one on the batch's content.
+    Throttled,
+    /// The status reports an error in the server, which the batch may have caused.
+    ServerError,
+    /// The status is permanent, and blames the content or the size of the batch.
+    Invalid,
     /// The status is permanent, as 3xx and most 4xx are.
     Refused,
     /// A write to a log or a UDP socket failed before the whole batch was written.

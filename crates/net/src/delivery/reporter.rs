@@ -68,6 +68,15 @@ pub struct Reporter<F: LabelEnum, D: LabelEnum> {
     failure_condition: Condition,
     /// Raised when items are dropped.
     loss_condition: Condition,
+    /// The message of a refusal that the endpoint has not made up for. While there is one,
+    /// `loss_condition` does not end by itself, because silence does not show a recovery.
+    refusal: Option<String>,
+    /// Whether the endpoint has accepted a batch since `refusal`.
+    has_accepted: bool,
+    /// Whether dropped items wait to be sent again.
+    is_behind: bool,
+    /// The latest error after which a batch was [overtaken](Outcome::Overtaken).
+    overtaken_error: String,
 }
 
 impl<F: LabelEnum + From<Reason>, D: LabelEnum> Reporter<F, D> {
@@ -91,6 +100,10 @@ impl<F: LabelEnum + From<Reason>, D: LabelEnum> Reporter<F, D> {
             phrases,
             failure_condition,
             loss_condition,
+            refusal: None,
+            has_accepted: false,
+            is_behind: false,
+            overtaken_error: String::new(),
         }
     }
 
@@ -101,6 +114,8 @@ impl<F: LabelEnum + From<Reason>, D: LabelEnum> Reporter<F, D> {
             Outcome::Delivered => {
                 let now = unix_now();
                 self.failure_condition.clear();
+                self.has_accepted = true;
+                self.end_refusal();
                 self.status.sent += item_count;
                 self.status.last_success = Some(now);
                 self.status.last_error = None;
@@ -109,17 +124,49 @@ impl<F: LabelEnum + From<Reason>, D: LabelEnum> Reporter<F, D> {
                     metrics.last_success.set(now.as_secs_f64());
                 }
             }
-            Outcome::Failed { reason, message, .. } => {
-                let LogPhrases { failing, retrying, .. } = self.phrases;
-                let warning = format!("{}{failing}: {message}; {retrying}", self.endpoint);
-                self.failure_condition.raise(Level::Warn, warning);
-                self.count_failure(F::from(*reason), message);
+            Outcome::Failed { reason, message, .. } => self.report_retry(*reason, message),
+            Outcome::Overtaken { message } => {
+                self.overtaken_error.clone_from(message);
+                self.report_retry(Reason::ServerError, message);
             }
             Outcome::Resend { message } => self.count_failure(F::from(Reason::Refused), message),
             Outcome::Dropped { reason, message } => {
+                if *reason != Reason::Panic {
+                    (self.refusal, self.has_accepted) = (Some(message.clone()), false);
+                }
                 self.log_data_loss(message);
                 self.count_failure(F::from(*reason), message);
             }
+        }
+    }
+
+    fn report_retry(&mut self, reason: Reason, message: &str) {
+        let LogPhrases { failing, retrying, .. } = self.phrases;
+        let warning = format!("{}{failing}: {message}; {retrying}", self.endpoint);
+        self.failure_condition.raise(Level::Warn, warning);
+        self.count_failure(F::from(reason), message);
+    }
+
+    /// Logs that an [overtaken](Outcome::Overtaken) batch is dropped. The caller must also call
+    /// [`count_dropped`](Self::count_dropped).
+    pub fn report_overtaken(&mut self) {
+        let cause = format!("{}; it has accepted a later request", self.overtaken_error);
+        self.refusal = Some(cause.clone());
+        self.log_data_loss(cause);
+        self.end_refusal();
+    }
+
+    /// Sets whether dropped items wait to be sent again. A refusal stays reported while they do.
+    pub fn set_behind(&mut self, is_behind: bool) {
+        self.is_behind = is_behind;
+        self.end_refusal();
+    }
+
+    /// Lets the report of a refusal end after the usual quiet period, if it is made up for.
+    fn end_refusal(&mut self) {
+        let is_over = self.has_accepted && !self.is_behind;
+        if let Some(refusal) = self.refusal.take_if(|_| is_over) {
+            self.log_data_loss(refusal);
         }
     }
 
@@ -142,7 +189,11 @@ impl<F: LabelEnum + From<Reason>, D: LabelEnum> Reporter<F, D> {
     /// Logs that items are dropped because of `cause`.
     pub fn log_data_loss(&self, cause: impl Display) {
         let message = format!("{}: {} dropped: {cause}", self.endpoint, self.phrases.items_are);
-        self.loss_condition.occurred(Level::Error, message);
+        if self.refusal.is_some() {
+            self.loss_condition.raise(Level::Error, message);
+        } else {
+            self.loss_condition.occurred(Level::Error, message);
+        }
     }
 
     /// Sets the number of queued items.

@@ -135,6 +135,11 @@ impl Protocol for OtlpProtocol {
         self.requests.report_outcome(part.generation, part.index, is_delivered);
     }
 
+    fn rejected(&mut self, part: Part, resends_markers: bool) {
+        // The request is cumulative, so counting it as delivered only ends the wait of its markers.
+        self.requests.report_outcome(part.generation, part.index, !resends_markers);
+    }
+
     fn has_lost_markers(&self) -> bool {
         self.requests.has_lost_markers()
     }

@@ -38,6 +38,8 @@ pub(super) struct Entry {
     bytes: usize,
     /// Whether the entry is in the file.
     is_written: bool,
+    /// Whether [`Spool::overtake_first`] has put the next entry ahead of this one.
+    is_overtaken: bool,
 }
 
 /// The capacity of a spool.
@@ -127,8 +129,15 @@ impl Spool {
                 let bytes = record::entry_bytes(&payload);
                 self.bytes += bytes;
                 let payload = Arc::new(payload);
-                let entry =
-                    Entry { number, payload, part: None, replacements: 0, bytes, is_written: true };
+                let entry = Entry {
+                    number,
+                    payload,
+                    part: None,
+                    replacements: 0,
+                    bytes,
+                    is_written: true,
+                    is_overtaken: false,
+                };
                 self.entries.insert(index, entry);
             }
             self.file = Some(file);
@@ -210,7 +219,15 @@ impl Spool {
         let bytes = record::entry_bytes(&payload);
         self.bytes += bytes;
         let is_written = self.write(number, &payload).is_ok();
-        Entry { number, payload: Arc::new(payload), part, replacements, bytes, is_written }
+        Entry {
+            number,
+            payload: Arc::new(payload),
+            part,
+            replacements,
+            bytes,
+            is_written,
+            is_overtaken: false,
+        }
     }
 
     /// Drops the oldest entries until the rest fit. Returns the dropped payloads, with the reasons.
@@ -235,6 +252,27 @@ impl Spool {
         let entry = self.entries.pop_front()?;
         self.record_removal(&entry);
         Some(entry)
+    }
+
+    /// Puts the second entry first, until [`restore_order`](Self::restore_order).
+    pub(super) fn overtake_first(&mut self) {
+        if self.entries.len() > 1 {
+            self.entries[0].is_overtaken = true;
+            self.entries.swap(0, 1);
+        }
+    }
+
+    /// Makes the overtaken entry the first again. Returns `false` if there is none.
+    pub(super) fn restore_order(&mut self) -> bool {
+        let index = self.entries.iter().position(|entry| entry.is_overtaken);
+        let Some(entry) = index.and_then(|index| self.entries.remove(index)) else { return false };
+        self.entries.push_front(Entry { is_overtaken: false, ..entry });
+        true
+    }
+
+    /// Returns the generation of the oldest snapshot that this process has a payload queued for.
+    pub(super) fn oldest_generation(&self) -> Option<u64> {
+        self.entries.iter().filter_map(|entry| Some(entry.part?.generation)).min()
     }
 
     /// Replaces the payload of the first entry.

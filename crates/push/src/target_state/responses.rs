@@ -9,8 +9,7 @@ use crate::sender::Attempt;
 use crate::transport::Response;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use tachometer_engine::diagnostics::{Level, log_message};
-use tachometer_engine::runtime::unix_now;
-use tachometer_net::delivery::{Outcome, Reason, parse_retry_after};
+use tachometer_net::delivery::{Content, Outcome};
 use tachometer_support::input::text::truncate;
 use tachometer_support::limits::MAX_PUSH_MESSAGE_BYTES;
 
@@ -29,12 +28,22 @@ impl TargetState {
                 self.apply_outcome(outcome)
             }
         };
+        if let Outcome::Overtaken { .. } = outcome {
+            self.spool.overtake_first();
+        } else if self.spool.restore_order() && matches!(outcome, Outcome::Delivered) {
+            self.reporter.report_overtaken();
+            self.drop_first();
+        }
         self.prepare_deferred();
         outcome
     }
 
     /// Reports `outcome`, and removes the first payload if it was delivered or dropped.
     fn apply_outcome(&mut self, outcome: Outcome) -> Outcome {
+        // A delta includes the one before it, and a target that keeps only the latest payload
+        // replaces the one that fails. Neither gains anything if a payload gives way.
+        let is_in_line = !self.target.protocol.waits() && !self.target.settings.keeps_only_latest;
+        let outcome = self.patience.review(outcome, is_in_line && self.spool.len() > 1);
         self.reporter.report(&outcome, 1);
         match outcome {
             Outcome::Delivered => {
@@ -45,13 +54,15 @@ impl TargetState {
                     self.queued_removals.pop_front();
                 }
             }
-            Outcome::Dropped { .. } => {
-                let part = self.spool.pop().and_then(|entry| entry.part);
-                self.handle_lost_payload(part, DropReason::Refused);
-            }
-            Outcome::Failed { .. } | Outcome::Resend { .. } => {}
+            Outcome::Dropped { .. } => self.drop_first(),
+            Outcome::Failed { .. } | Outcome::Overtaken { .. } | Outcome::Resend { .. } => {}
         }
         outcome
+    }
+
+    fn drop_first(&mut self) {
+        let part = self.spool.pop().and_then(|entry| entry.part);
+        self.handle_lost_payload(part, DropReason::Refused);
     }
 
     /// Lets the protocol interpret `response`, and applies its verdict.
@@ -63,12 +74,16 @@ impl TargetState {
         // remote write version, and then reject the replacement's native histograms with a 5xx.
         let max_replacements = if response.status < 500 { 1 } else { 2 };
         let can_replace = entry.replacements < max_replacements;
+        let part = entry.part;
 
         let protocol = &mut self.target.protocol;
         // If the protocol returns no verdict, the payload is retried.
-        let interpret = AssertUnwindSafe(|| match response.status {
-            429 | 500.. => protocol.unavailable(entry.part, &entry.payload, &answer),
-            _ => Some(protocol.answered(entry.part, &entry.payload, &answer)),
+        let interpret = AssertUnwindSafe(|| {
+            if Content::Metrics.is_retried(response.status) {
+                protocol.unavailable(part, &entry.payload, &answer)
+            } else {
+                Some(protocol.answered(part, &entry.payload, &answer))
+            }
         });
         match catch_unwind(interpret) {
             Ok(None) => self.apply_outcome(retry_outcome(response)),
@@ -76,6 +91,14 @@ impl TargetState {
             Ok(Some(Verdict::Partly { rejected, message })) => {
                 let outcome = self.mark_delivered(response);
                 self.record_rejected(rejected, sanitize(&response.redactor.redact(&message)));
+                // The response to a partial write does not say whether the markers were written.
+                if let Some(part) = part
+                    && !answer.is_success()
+                    && !self.target.protocol.waits()
+                {
+                    let resends_markers = self.second_chance.grant(part.generation);
+                    self.tell_protocol(|protocol| protocol.rejected(part, resends_markers));
+                }
                 outcome
             }
             Ok(Some(Verdict::Instead(payload))) if can_replace => {
@@ -147,15 +170,8 @@ impl TargetState {
 
 /// Returns the outcome of a response after which the payload is sent again unchanged.
 fn retry_outcome(response: &Response) -> Outcome {
-    let delay = match (response.status, response.as_answer().header("retry-after")) {
-        (429 | 503, Some(value)) => parse_retry_after(value, unix_now()),
-        _ => None,
-    };
-    Outcome::Failed {
-        reason: Reason::RetryableStatus,
-        message: describe(response),
-        retry_after: delay,
-    }
+    let retry_after = response.as_answer().header("retry-after");
+    Content::Metrics.outcome(response.status, retry_after, describe(response))
 }
 
 /// Formats the status and the server's message.
@@ -166,15 +182,7 @@ fn describe(response: &Response) -> String {
 
 /// Returns the outcome of a response that causes the payload to be dropped.
 fn refusal_outcome(response: &Response) -> Outcome {
-    let advice = match response.status {
-        200..=299 => "the response does not match the protocol version",
-        300..=399 => "redirects are not followed; configure the final URL",
-        401 | 403 => "check the target's credentials",
-        404 | 405 => "check the path of the target's URL, and its method",
-        413 => "the payload is too large for the server",
-        _ => "it rejected the payload as invalid",
-    };
-    Outcome::refused(format!("{}; {advice}", describe(response)))
+    Content::Metrics.refusal(response.status, &describe(response))
 }
 
 /// Makes a server's message fit for a log line by replacing control characters and truncating it.

@@ -18,6 +18,7 @@ mod parsers;
 mod payloads;
 mod protocols;
 mod receivers;
+mod refusals;
 mod remote_write;
 mod responses;
 mod restarts;

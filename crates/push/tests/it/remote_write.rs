@@ -15,9 +15,9 @@ use test_support::push::fixture::{PushFixture, wait_until_delivered, with_short_
 
 /// The bits of the NaN with which Prometheus marks the end of a series.
 const STALENESS_MARKER: u64 = 0x7ff0_0000_0000_0002;
-/// A success as a 2.0 receiver reports it, with the number of samples written.
-const RESPONSE_WITH_COUNTS: &str =
-    "HTTP/1.1 204 No Content\r\nX-Prometheus-Remote-Write-Samples-Written: 1\r\n\r\n";
+/// A success as a 2.0 receiver reports it, with the number of samples and histograms written.
+const RESPONSE_WITH_COUNTS: &str = "HTTP/1.1 204 No Content\r\nX-Prometheus-Remote-Write-Samples-Written: 1\r\n\
+     X-Prometheus-Remote-Write-Histograms-Written: 1\r\n\r\n";
 /// A success as a 1.0 receiver reports it.
 const RESPONSE_WITHOUT_COUNTS: &str = "HTTP/1.1 204 No Content\r\n\r\n";
 
@@ -86,6 +86,7 @@ fn receiver_without_version_2_gets_everything_as_version_1() {
         let target = || {
             with_short_intervals(Target::remote_write(&url))
                 .version(RemoteWriteVersion::V2)
+                .classic_histograms(false)
                 .spool_file(&spool)
         };
         // Some of the queued payloads come from an earlier pusher.
@@ -167,6 +168,76 @@ fn receiver_that_reports_written_counts_keeps_getting_version_2() {
     let counts: Vec<_> = decoded.iter().flat_map(|request| commits(&request.1)).collect();
     let counts: Vec<u64> = counts.into_iter().map(|(count, _)| count.unwrap()).collect();
     assert_eq!(counts, [1, 2, 2, 2, 3]);
+}
+
+#[test]
+fn histograms_are_native_only_if_confirmed_or_asked_for() {
+    use RemoteWriteVersion::{V1, V2};
+    let discarding = RESPONSE_WITH_COUNTS.replace("Histograms-Written: 1", "Histograms-Written: 0");
+    // The last column says for each request whether it has a native histogram.
+    for (version, classic, response, expected) in [
+        (V1, None, RESPONSE_WITHOUT_COUNTS, &[false, false][..]),
+        (V1, Some(false), RESPONSE_WITHOUT_COUNTS, &[true, true]),
+        (V2, None, RESPONSE_WITH_COUNTS, &[true, true]),
+        (V2, None, RESPONSE_WITHOUT_COUNTS, &[true, false, false]),
+        (V2, None, &discarding, &[true, false, false]),
+        (V2, Some(true), RESPONSE_WITH_COUNTS, &[false, false]),
+    ] {
+        let (fixture, text) = (PushFixture::new(), response.to_owned());
+        let server =
+            FakeServer::with_handler("127.0.0.1:0", move |_, stream| send_text(stream, &text));
+        let target = target(&server).version(version).end_series(false);
+        let pusher =
+            fixture.start_pusher(classic.into_iter().fold(target, Target::classic_histograms));
+        for _ in 1..=2 {
+            fixture.step(&pusher);
+            wait_until_delivered(&pusher);
+        }
+        let requests: Vec<_> = server.requests().iter().map(|request| decode(request).1).collect();
+        let has = |request: &protobuf::Request, suffix: &str| {
+            let name = format!("raft_commit_latency_seconds{suffix}");
+            request.series.iter().any(|series| series.name() == name)
+        };
+        let is_native: Vec<_> = requests.iter().map(|request| has(request, "")).collect();
+        assert_eq!(is_native, expected, "{version:?} {classic:?} {response}");
+        assert!(requests.iter().all(|request| has(request, "") != has(request, "_bucket")));
+    }
+}
+
+#[test]
+fn a_refusal_is_followed_by_no_exemplar_and_by_markers_only_once() {
+    let partial = RESPONSE_WITH_COUNTS.replace("204 No Content", "400 Bad");
+    let conflict = "HTTP/1.1 409 Conflict\r\n\r\n".to_owned();
+    // Every request is refused, so every other one carries the data of the one before it. A marker
+    // that first appears in such a request is not sent again.
+    for (version, refusal, steps_before, marker_count) in [
+        (RemoteWriteVersion::V1, conflict.clone(), 2, 2),
+        (RemoteWriteVersion::V2, partial, 2, 2),
+        (RemoteWriteVersion::V1, conflict, 1, 1),
+    ] {
+        let fixture = PushFixture::new();
+        let server =
+            FakeServer::with_handler("127.0.0.1:0", move |_, stream| send_text(stream, &refusal));
+        let pusher = fixture.start_pusher(target(&server).version(version));
+        let scope = fixture.registry.scope([("key", "gone")]).unwrap();
+        scope.counter("idle_total", "Idle.").unwrap().inc();
+        fixture.latency.record_with_exemplar(1_000, [1; 16], [1; 8]);
+        let step = || {
+            fixture.step(&pusher);
+            wait_until_delivered(&pusher);
+        };
+        for _ in 0..steps_before {
+            step();
+        }
+        scope.unregister();
+        for _ in 0..8 {
+            step();
+        }
+        let requests: Vec<_> = server.requests().iter().map(|request| decode(request).1).collect();
+        let series = requests.iter().flat_map(|request| &request.series);
+        assert_eq!(series.flat_map(|series| &series.exemplars).count(), 1, "{version:?}");
+        assert_eq!(requests.iter().flat_map(stale_keys).count(), marker_count, "{version:?}");
+    }
 }
 
 #[test]
@@ -317,7 +388,7 @@ fn requests_of_one_snapshot_come_in_order_and_each_once() {
         0 => send_text(stream, "HTTP/1.1 500 Oops\r\n\r\n"),
         _ => send_text(stream, RESPONSE_WITHOUT_COUNTS),
     });
-    let pusher = fixture.start_pusher(target(&server).end_series(false));
+    let pusher = fixture.start_pusher(target(&server).classic_histograms(false).end_series(false));
     assert!(pusher.stop().is_complete());
     let requests = server.requests();
     let accepted = requests.iter().enumerate().filter(|(number, _)| number % 3 != 0);

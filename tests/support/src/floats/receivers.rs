@@ -57,7 +57,7 @@ pub(super) fn receivers() -> Vec<Receiver> {
             Field::Value => [Type::Unknown, type_of(&point.name)].contains(&point.kind),
             field => field == Field::Metadata && has_own_type(point),
         },
-        ..scrape(format, remote_write(RemoteWriteEncoder::new(version)))
+        ..scrape(format, remote_write(RemoteWriteEncoder::new(version).classic_histograms(false)))
     };
     let exported = |format, encoder, temporality| Receiver {
         storage: if temporality == Temporality::Delta { Storage::Deltas } else { Storage::Stream },

@@ -10,7 +10,7 @@ use crate::rules::incidents::{Identity, Incident, Ledger, Leftover, Progress};
 use crate::rules::status::GroupState;
 use crate::rules::{Alert, AlertState, Rule, Rules, duration_to_ms};
 use std::cell::OnceCell;
-use std::collections::{BTreeMap, HashSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use tachometer_net::url::encode_form;
 use tachometer_query::Labels;
@@ -43,7 +43,6 @@ pub(super) struct RuleContext<'a> {
 pub(super) struct Round<'a> {
     pub(super) now_ms: i64,
     pub(super) rules: &'a Rules,
-    pub(super) dropped_alerts: &'a HashSet<Labels>,
     pub(super) subscriptions: &'a Subscriptions,
     pub(super) ledger: &'a Ledger,
     pub(super) due: DueNotifications,
@@ -119,9 +118,7 @@ impl Round<'_> {
         let (rules, now_ms, silenced) = (self.rules, self.now_ms, OnceCell::new());
         let is_silenced = || *silenced.get_or_init(|| rules.is_silenced(alert, now_ms));
         if is_firing {
-            // Repeat a report only if a full queue dropped it.
-            let is_due = tracked.reported.is_none() || self.dropped_alerts.contains(&alert.labels);
-            if is_due && !is_silenced() {
+            if tracked.reported.is_none() && !is_silenced() {
                 tracked.is_inherited = false;
                 tracked.reported = Some(self.report(rule, tracked, alert, is_inherited));
             }

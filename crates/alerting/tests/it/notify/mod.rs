@@ -10,6 +10,7 @@ mod faults;
 mod log;
 mod node;
 mod prometheus;
+mod refusals;
 mod settings;
 mod tls;
 mod webhook;

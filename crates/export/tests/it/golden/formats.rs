@@ -45,7 +45,7 @@ pub(super) fn stateful() -> Vec<NamedFormat> {
         Box::new(encoder.resource("service.name", "golden").unwrap().temporality(temporality))
     };
     vec![
-        ("remote-write-1", Box::new(RemoteWriteEncoder::new(V1))),
+        ("remote-write-1", Box::new(RemoteWriteEncoder::new(V1).classic_histograms(false))),
         ("remote-write-1-classic", Box::new(RemoteWriteEncoder::new(V1).classic_histograms(true))),
         ("remote-write-2", Box::new(RemoteWriteEncoder::new(V2))),
         ("otlp-cumulative", otlp(OtlpEncoder::protobuf(), Temporality::Cumulative)),

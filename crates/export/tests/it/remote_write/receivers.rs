@@ -80,7 +80,8 @@ fn prometheus_accepts_native_histograms_and_staleness_markers() {
     let first = engine.refresh();
 
     // This Prometheus version ignores the headers, and reads a 2.0 request as an empty 1.0 request.
-    let mut encoder = RemoteWriteEncoder::new(V2).max_series(3).max_buckets(usize::MAX);
+    let mut encoder =
+        RemoteWriteEncoder::new(V2).classic_histograms(false).max_series(3).max_buckets(usize::MAX);
     let responses = post(address, V2, encoder.encode(&first));
     assert!(responses.len() > 2);
     for (status, counted) in responses {

@@ -2,7 +2,7 @@
 
 use super::{TempDir, promql};
 use std::net::SocketAddr;
-use tachometer::Target;
+use tachometer::{RemoteWriteVersion, Target};
 use test_support::push::fake::free_address;
 use test_support::push::load::{Load, SNAPSHOTS, Samples};
 use test_support::push::real::{RealServer, get};
@@ -16,9 +16,17 @@ const BUCKET_MEDIAN: (&str, f64) =
 #[test]
 #[ignore = "needs VictoriaMetrics"]
 fn victoria_metrics_stores_remote_write() {
-    let target =
-        |url: &str| Target::remote_write(format!("{url}/api/v1/write")).classic_histograms(true);
+    let target = |url: &str| Target::remote_write(format!("{url}/api/v1/write"));
     assert_victoria_metrics_stores_all("remote-write", target, str::to_owned, BUCKET_MEDIAN);
+}
+
+#[test]
+#[ignore = "needs VictoriaMetrics"]
+fn victoria_metrics_stores_histograms_after_a_fallback_from_version_2() {
+    let target = |url: &str| {
+        Target::remote_write(format!("{url}/api/v1/write")).version(RemoteWriteVersion::V2)
+    };
+    assert_victoria_metrics_stores_all("fallback", target, str::to_owned, BUCKET_MEDIAN);
 }
 
 #[test]

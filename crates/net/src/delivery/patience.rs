@@ -1,0 +1,116 @@
+//! Keeps one batch from holding back the later ones.
+//!
+//! A 429 or a 500 may be about the receiver, and then nothing should be dropped. It may also be
+//! about the batch, and then no retry will succeed. Both are retried until the receiver has
+//! declined [`MAX_DECLINED_ATTEMPTS`] attempts. From then on, if a later batch waits:
+//!
+//! - After a 429, the batch is dropped. Mimir answers so for one series over a limit, although it
+//!   has written the others, so every batch must get its turn.
+//! - After a 500, the next batch is tried once. Only if that is accepted is the first one dropped,
+//!   so an outage loses nothing. Batches further back are not tried: a store that had accepted one
+//!   would refuse all earlier ones as out of order.
+//!
+//! The count belongs to the endpoint. If it began anew with each batch, a fault in every snapshot
+//! would let the queue fall behind for good.
+
+use super::{Outcome, Reason};
+
+/// The number of declined attempts after which a batch gives way. With the default backoff, they
+/// take one to two minutes, which is less than the five for which a store shows a series.
+const MAX_DECLINED_ATTEMPTS: u32 = 10;
+/// The number of batches in a row that must be accepted before declined attempts are forgotten. It
+/// is more than the requests of one snapshot, of which the same one may be declined each time.
+const ACCEPTED_TO_FORGET: u32 = 100;
+
+/// Decides when the first batch of one queue gives way.
+#[derive(Debug, Default)]
+pub struct Patience {
+    /// The number of attempts that were declined since a retry last succeeded.
+    declined: u32,
+    /// The number of batches that were accepted since an attempt was last declined.
+    accepted: u32,
+    next: Attempt,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Attempt {
+    #[default]
+    First,
+    Retry,
+    /// The attempt that follows [`Outcome::Overtaken`].
+    Trial,
+}
+
+impl Patience {
+    /// Returns the outcome to apply after an attempt that ended with `outcome`. `holds_back` is
+    /// whether a later batch waits that could be sent instead.
+    pub fn review(&mut self, outcome: Outcome, holds_back: bool) -> Outcome {
+        let attempt = std::mem::take(&mut self.next);
+        match &outcome {
+            Outcome::Delivered => {
+                self.accepted = self.accepted.saturating_add(1);
+                if attempt == Attempt::Retry || self.accepted >= ACCEPTED_TO_FORGET {
+                    self.declined = 0;
+                }
+            }
+            Outcome::Failed { reason, message, .. } => {
+                if matches!(reason, Reason::Throttled | Reason::ServerError) {
+                    self.accepted = 0;
+                    self.declined = self.declined.saturating_add(1);
+                    let is_exhausted = self.declined >= MAX_DECLINED_ATTEMPTS;
+                    if is_exhausted && holds_back && attempt != Attempt::Trial {
+                        return self.give_way(*reason, message);
+                    }
+                }
+                self.next = Attempt::Retry;
+            }
+            Outcome::Overtaken { .. } | Outcome::Resend { .. } | Outcome::Dropped { .. } => {}
+        }
+        outcome
+    }
+
+    fn give_way(&mut self, reason: Reason, message: &str) -> Outcome {
+        if reason == Reason::Throttled {
+            let advice = "retries have not helped, so later data goes ahead; check its limits";
+            return Outcome::Dropped { reason, message: format!("{message}; {advice}") };
+        }
+        self.next = Attempt::Trial;
+        Outcome::Overtaken { message: message.to_owned() }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the number of attempts that fail for `reason` until a batch gives way, up to 100.
+    fn attempts(patience: &mut Patience, reason: Reason) -> Option<u32> {
+        (1..=100).find(|_| {
+            !matches!(patience.review(Outcome::failed(reason, ""), true), Outcome::Failed { .. })
+        })
+    }
+
+    #[test]
+    fn only_a_status_that_may_be_about_the_batch_makes_it_give_way() {
+        let reasons =
+            [Reason::Throttled, Reason::ServerError, Reason::RetryableStatus, Reason::Timeout];
+        let counts = reasons.map(|reason| attempts(&mut Patience::default(), reason));
+        assert_eq!(counts, [Some(10), Some(10), None, None]);
+    }
+
+    #[test]
+    fn patience_returns_when_a_retry_succeeds_or_many_batches_are_accepted() {
+        let mut patience = Patience::default();
+        assert_eq!(attempts(&mut patience, Reason::Throttled), Some(10));
+        for (accepted, expected) in [(0, 1), (99, 1), (100, 10)] {
+            for _ in 0..accepted {
+                patience.review(Outcome::Delivered, true);
+            }
+            assert_eq!(attempts(&mut patience, Reason::Throttled), Some(expected), "{accepted}");
+        }
+        let alone = patience.review(Outcome::failed(Reason::Throttled, ""), false);
+        assert!(matches!(alone, Outcome::Failed { .. }));
+        patience.review(Outcome::Delivered, true);
+        assert_eq!(attempts(&mut patience, Reason::Throttled), Some(10));
+    }
+}

@@ -1,0 +1,114 @@
+//! Tests that no payload holds back the later ones, and that an outage loses nothing.
+//!
+//! `Node::step` adds 1 to the counter `n_total` and pushes a snapshot, so the counter's value
+//! identifies each payload.
+
+use crate::node::{Node, start, text_target};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock, Weak};
+use tachometer_engine::runtime::EngineExt as _;
+use test_support::push::fake::{FakeServer, send_text, wait_until};
+
+/// Starts a server that responds with the status that `status_of` returns for the payload.
+fn server(status_of: impl Fn(u64) -> u16 + Send + Sync + 'static) -> Arc<FakeServer> {
+    let cell = Arc::new(OnceLock::<Weak<FakeServer>>::new());
+    let this = cell.clone();
+    let server = Arc::new(FakeServer::with_handler("127.0.0.1:0", move |number, stream| {
+        let Some(value) = this.wait().upgrade().map(|it| it.values("n_total")[number]) else {
+            return;
+        };
+        send_text(stream, &format!("HTTP/1.1 {} X\r\n\r\n", status_of(value)));
+    }));
+    cell.set(Arc::downgrade(&server)).unwrap();
+    server
+}
+
+#[test]
+fn a_limit_that_every_payload_exceeds_gives_each_its_turn() {
+    let is_limited = Arc::new(AtomicBool::new(true));
+    let limit = is_limited.clone();
+    let server = server(move |_| if limit.load(Ordering::SeqCst) { 429 } else { 200 });
+    let node = Node::new();
+    let pusher = start(&node, text_target(server.url()));
+    for _ in 1..=20 {
+        node.step(&pusher);
+    }
+    wait_until("the last payload", || server.values("n_total").contains(&20));
+    let mut values = server.values("n_total");
+    assert_eq!(values[..10], [1; 10], "a 429 is retried at first");
+    values.dedup();
+    assert_eq!(values, Vec::from_iter(1..=20));
+    let problems = node.engine.handle().degradations();
+    assert!(problems.iter().any(|it| it.what.contains("data is dropped: the server answered 429")));
+
+    is_limited.store(false, Ordering::SeqCst);
+    wait_until("the last payload to be accepted", || pusher.status()[0].sent == 1);
+    assert_eq!(pusher.status()[0].dropped, 19);
+}
+
+#[test]
+fn a_payload_that_breaks_the_server_is_dropped_once_the_next_is_accepted() {
+    let (node, server) = (Node::new(), server(|value| if value == 2 { 500 } else { 200 }));
+    let pusher = start(&node, text_target(server.url()));
+    for _ in 1..=5 {
+        node.step(&pusher);
+    }
+    wait_until("the other payloads", || pusher.status()[0].sent == 4);
+    let mut values = server.values("n_total");
+    values.dedup();
+    assert_eq!(values, [1, 2, 3, 4, 5]);
+    assert_eq!((pusher.status()[0].waiting, pusher.status()[0].dropped), (0, 1));
+}
+
+#[test]
+fn a_long_outage_loses_nothing() {
+    for status in [500, 503] {
+        let node = Node::new();
+        let is_down = Arc::new(AtomicBool::new(true));
+        let (may_recover, down) = (Arc::new(AtomicBool::new(false)), is_down.clone());
+        let recover = may_recover.clone();
+        let server = server(move |value| {
+            if value == 1 && recover.load(Ordering::SeqCst) {
+                down.store(false, Ordering::SeqCst);
+            }
+            if down.load(Ordering::SeqCst) { status } else { 200 }
+        });
+        let pusher = start(&node, text_target(server.url()));
+        for _ in 1..=5 {
+            node.step(&pusher);
+        }
+        server.wait_for(30);
+        may_recover.store(true, Ordering::SeqCst);
+        wait_until("all payloads", || pusher.status()[0].waiting == 0);
+        assert!(server.values("n_total").ends_with(&[1, 2, 3, 4, 5]), "{status}");
+        assert_eq!((pusher.status()[0].sent, pusher.status()[0].dropped), (5, 0));
+    }
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn pushes_to_a_hostname_go_on_at_the_limit_on_threads() {
+    use std::io::Read as _;
+    test_support::process::run_isolated(|| {
+        let receiver = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let address = format!("localhost:{}", receiver.local_addr().unwrap().port());
+        // This server needs no thread for a connection.
+        std::thread::spawn(move || {
+            for stream in receiver.incoming() {
+                _ = stream.unwrap().read_to_end(&mut Vec::new());
+            }
+        });
+        let node = Node::new();
+        let target = crate::node::with_short_delays(tachometer::Target::graphite(address));
+        let pusher = start(&node, target);
+        // SAFETY: The pointer is valid for the call, and no other test runs in this process.
+        unsafe {
+            libc::setrlimit(libc::RLIMIT_NPROC, &libc::rlimit { rlim_cur: 1, rlim_max: 1 });
+            // The limit does not apply to root.
+            libc::setuid(65_534);
+        }
+        assert!(std::thread::Builder::new().spawn(|| ()).is_err(), "the limit applies");
+        node.step(&pusher);
+        wait_until("delivery", || pusher.status()[0].sent == 1);
+    });
+}
