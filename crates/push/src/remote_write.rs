@@ -12,8 +12,8 @@ use tachometer_export::{RemoteWriteAnswer, RemoteWriteEncoder, RemoteWriteVersio
 /// Encodes each snapshot once, with its own timestamp. A retry sends the same bytes.
 ///
 /// Staleness markers, exemplars and (in 1.0) metadata are normally sent only once, so they are kept
-/// until the receiver has acknowledged them. If a request is dropped unanswered, they are sent again
-/// with the next snapshot. If it is refused, its exemplars are not, and the rest at most once.
+/// until the receiver has acknowledged them. If a request is dropped unanswered, they are sent
+/// again with the next snapshot. If it is refused, exemplars are not, and the rest at most once.
 #[derive(Debug)]
 pub(super) struct RemoteWrite {
     encoder: RemoteWriteEncoder,

@@ -161,7 +161,7 @@ fn remote_write_marks_a_removed_peer_as_stale_once() {
     let registry = Registry::new();
     let raft = RaftMetrics::register(&registry).unwrap();
     let engine = manual_engine(&registry);
-    let mut encoder = RemoteWriteEncoder::new(RemoteWriteVersion::V1);
+    let mut encoder = RemoteWriteEncoder::new(RemoteWriteVersion::V1).classic_histograms(false);
     let mut count_markers = |engine: &Engine| -> usize {
         let mut match_count = 0;
         encoder.encode_messages(&engine.refresh(), |message| {

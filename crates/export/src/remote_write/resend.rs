@@ -55,7 +55,7 @@ mod tests {
             ],
             is_native: index.is_multiple_of(2),
         };
-        let mut encoder = RemoteWriteEncoder::new(RemoteWriteVersion::V1);
+        let mut encoder = RemoteWriteEncoder::new(RemoteWriteVersion::V1).classic_histograms(false);
         let markers: Vec<EndedSeries> = (0..MAX_REMOTE_WRITE_MARKERS + 5).map(marker).collect();
         SentOnce { markers: markers[..100].to_vec(), has_metadata: false }.send_again(&mut encoder);
         SentOnce { markers: markers[100..].to_vec(), has_metadata: false }.send_again(&mut encoder);

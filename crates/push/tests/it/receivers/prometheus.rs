@@ -38,8 +38,8 @@ fn prometheus_stores_every_sample_despite_lost_responses_and_refusals() {
 }
 
 /// Pushes through a proxy that passes every request to the Prometheus at `address`. The response to
-/// the third is lost. Those from the tenth to the 25th are replaced by 429, with which Mimir reports
-/// a series over its limit.
+/// the third is lost. Those from the tenth to the 25th are replaced by 429, with which Mimir
+/// reports a series over its limit.
 fn assert_stores_all_despite_refusals(address: SocketAddr, version: RemoteWriteVersion) {
     let cell = Arc::new(OnceLock::<Weak<FakeServer>>::new());
     let refusals = Arc::new(AtomicUsize::new(0));
