@@ -73,9 +73,9 @@
 //! ([`HISTORY_LOG_SYNC`](crate::limits::HISTORY_LOG_SYNC)). [`History::sync`] waits until
 //! everything is synced.
 //!
-//! A panic hook takes a final snapshot and writes it, which delays the panic by at most a quarter
-//! of a second. A killed process therefore loses only the updates from its last interval, and a
-//! process that panics normally loses none. Use [`HistoryBuilder::open`] or `tacho open DIRECTORY`
+//! A panic hook writes a snapshot, which delays the panic by at most a quarter of a second. A
+//! process that exits or dies of a panic writes a final one, so it loses no updates. A killed
+//! process loses those of its last interval. Use [`HistoryBuilder::open`] or `tacho open DIRECTORY`
 //! to inspect the data.
 //!
 //! [`HistoryBuilder::start`] returns immediately, and the log thread loads the directory in the

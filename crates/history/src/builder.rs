@@ -2,7 +2,7 @@
 
 use crate::conditions::Conditions;
 use crate::ending::Ending;
-use crate::limits::LOADING_GRACE;
+use crate::limits::{EXIT_TIMEOUT, LOADING_GRACE};
 use crate::log::{Directory, LogSettings, LogThread, Queue, load_read_only};
 use crate::metrics::SelfMetrics;
 use crate::owner::{Backlog, StoreOwner};
@@ -181,6 +181,8 @@ impl HistoryBuilder {
             let path = std::path::absolute(&path).unwrap_or(path);
             let settings = LogSettings { path, disk_bytes: self.disk_bytes, registry_id, queue };
             let _ = shared.log.set(LogThread::start(shared.owner.clone(), settings, directory)?);
+            let subscriber = Arc::downgrade(&shared);
+            handle.finish_at_exit(subscriber, EXIT_TIMEOUT);
             // The panic hook takes a snapshot, but with a manual clock only the application may
             // take snapshots.
             if !handle.is_manual() {

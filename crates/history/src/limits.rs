@@ -4,6 +4,8 @@ use std::time::Duration;
 use tachometer_engine::limits::{MAX_HISTOGRAMS, SLOWEST_OPERATIONS};
 use tachometer_support::limits::{HISTORY_BLOCK_ROWS, MIN_HISTORY_DISK_BYTES};
 
+/// How long the end of the process waits for the history to reach the disk.
+pub(crate) const EXIT_TIMEOUT: Duration = Duration::from_secs(5);
 /// The number of segments (files of the log) into which the disk space limit is divided.
 pub(crate) const SEGMENTS_PER_LOG: u64 = 32;
 /// The lower and upper bounds on the size at which a segment is closed. Regardless of these bounds,

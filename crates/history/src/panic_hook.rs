@@ -1,5 +1,6 @@
-//! Writes a final snapshot on panic, so that recent updates reach the disk before the process can
-//! end.
+//! Writes a snapshot at a panic, which shows the process as it was before unwinding took it apart.
+//! What the application's own hook records is in the next snapshot, which the engine takes even if
+//! the process ends.
 //!
 //! The first history with a directory installs a process-wide panic hook, which also calls the
 //! previous hook. The panicking thread may be in the middle of an update, or hold a lock that a
@@ -33,14 +34,14 @@ pub(crate) fn panic_count() -> u64 {
     PANICS.load(Ordering::Relaxed)
 }
 
-/// Registers `history` to receive a final snapshot of `engine` on panic.
+/// Registers `history` to receive a snapshot of `engine` on panic.
 pub(crate) fn watch(engine: EngineHandle, history: &Arc<SharedStore>) {
     static HOOK: Once = Once::new();
     HOOK.call_once(|| {
         let previous_hook = panic::take_hook();
         panic::set_hook(Box::new(move |info| {
             PANICS.fetch_add(1, Ordering::Relaxed);
-            write_final_snapshots();
+            write_snapshots();
             previous_hook(info);
         }));
     });
@@ -52,7 +53,7 @@ pub(crate) fn watch(engine: EngineHandle, history: &Arc<SharedStore>) {
 
 /// Takes a snapshot of each registered engine on another thread, and waits briefly until the
 /// snapshots are written.
-fn write_final_snapshots() {
+fn write_snapshots() {
     static LAST_WRITE: Mutex<Option<Instant>> = Mutex::new(None);
     let Some(registrations) = REGISTRATIONS.try_lock().map(|registrations| registrations.clone())
     else {

@@ -211,8 +211,8 @@ impl Core {
         }
     }
 
-    /// Takes the final snapshot, or returns it if it was already taken. The aggregator thread must
-    /// have exited.
+    /// Takes the final snapshot, or returns it if it was already taken. The aggregator thread takes
+    /// no snapshot afterwards.
     pub(super) fn finish(&self) -> Arc<Snapshot> {
         let registry = &self.registry.inner;
         let mut state = self.state.lock();

@@ -148,8 +148,7 @@ impl Engine {
         last
     }
 
-    /// [Stops](Engine::stop) the engine and flushes everything attached to it. Call this before
-    /// exiting without running destructors, for example with [`std::process::exit`].
+    /// [Stops](Engine::stop) the engine and flushes everything attached to it.
     ///
     /// Histories are written and synced. Rules are evaluated, their state is saved, and their
     /// notifications are sent. Push targets receive their queued data. Sources stop polling, and
@@ -158,10 +157,10 @@ impl Engine {
     /// continues until the process exits. An engine that was inherited through `fork` delivers
     /// nothing, and returns `false`.
     ///
-    /// Without this call, such an exit loses the updates since the last snapshot and any data
-    /// queued in memory. The call is not needed if destructors run, as they do at the end of
-    /// `main`. The engine installs no `atexit` hook, because a hook would run concurrently with
-    /// other threads and delay the exit by waiting for servers.
+    /// A process that returns from `main`, calls [`std::process::exit`] or dies of a panic flushes
+    /// without this call. Use it to choose the timeout or to learn the result, and before an end
+    /// that runs no exit handlers: `exec`, `_exit`, or `std::process::exit` on Windows. After this
+    /// call, the exit does not wait again.
     ///
     /// ```no_run
     /// # use std::time::Duration;
@@ -174,6 +173,7 @@ impl Engine {
         let is_done = !self.core.is_inherited()
             && self.core.subscribers.finish(timeout)
             && !self.core.has_withheld_series.load(Ordering::Relaxed);
+        super::exit::forget(&self.core);
         // Give pending log messages time to reach the application's logger.
         wait_for_logger();
         is_done

@@ -207,6 +207,16 @@ impl EngineHandle {
         }
     }
 
+    /// Stops the engine and lets `subscriber` [finish](Subscriber::finish) within `timeout`, if it
+    /// still exists when the process exits or aborts after a panic.
+    ///
+    /// Does nothing with a manual clock, because only the application may then take snapshots.
+    pub fn finish_at_exit(&self, subscriber: Weak<dyn Subscriber>, timeout: Duration) {
+        if !self.is_manual && !self.is_inherited() {
+            super::exit::register(self.core.clone(), subscriber, timeout);
+        }
+    }
+
     /// Returns `true` if the value at the address `subscriber` is subscribed to this engine.
     pub fn has_subscriber(&self, subscriber: *const ()) -> bool {
         self.core.upgrade().is_some_and(|core| core.subscribers.has(subscriber))

@@ -7,6 +7,7 @@
 mod callbacks;
 pub(crate) mod core;
 pub(crate) mod engine;
+mod exit;
 pub(crate) mod float_histogram;
 pub(crate) mod handle;
 pub(crate) mod heartbeat;

@@ -14,6 +14,10 @@ pub trait Subscriber: Send + Sync {
     /// Called after a snapshot is published. The next snapshot waits until this returns.
     fn published(&self, snapshot: &Snapshot);
 
+    /// Called before the final snapshot if the process ends while the engine is running. See
+    /// [`finish_at_exit`](super::handle::EngineHandle::finish_at_exit).
+    fn before_exit(&self) {}
+
     /// Writes or sends any pending data, within about the given timeout. This is called on a
     /// dedicated thread at shutdown, after the final snapshot is published. Returns `false` if any
     /// of the data was lost or is still pending.
@@ -59,12 +63,17 @@ impl Subscribers {
     /// Runs every subscriber's [`finish`](Subscriber::finish) in parallel. Returns whether all of
     /// them succeeded within `timeout`. Without threads, it runs them sequentially.
     pub(super) fn finish(&self, timeout: Duration) -> bool {
+        self.finish_and_wait(timeout, timeout)
+    }
+
+    /// Like [`finish`](Self::finish), but waits up to `wait` for the subscribers.
+    pub(super) fn finish_and_wait(&self, timeout: Duration, wait: Duration) -> bool {
         if !HAS_THREADS {
             let subscribers = self.live_subscribers();
             return subscribers.iter().filter(|subscriber| !subscriber.finish(timeout)).count()
                 == 0;
         }
-        let deadline = Instant::now().checked_add(timeout);
+        let deadline = Instant::now().checked_add(wait);
         let subscribers = self.live_subscribers();
         let count = subscribers.len();
         let progress = Mailbox::<Progress>::default();

@@ -201,7 +201,7 @@ fn exit_key() -> Option<libc::pthread_key_t> {
 /// Prevents `dlclose` from unloading the shared library that contains `code`, because threads call
 /// that code when they end. Does nothing if `code` is part of the main program.
 #[cfg(all(unix, not(miri)))]
-fn keep_loaded(code: *const libc::c_void) {
+pub(super) fn keep_loaded(code: *const libc::c_void) {
     #[cfg(all(target_os = "linux", target_env = "gnu", not(target_feature = "crt-static")))]
     // SAFETY: `dladdr` fills the structure with a valid name, and `RTLD_NOLOAD` runs no code.
     unsafe {

@@ -15,6 +15,7 @@ use tachometer_engine::runtime::{EngineExt as _, register_self_metrics};
 use tachometer_engine::{Engine, Error};
 use tachometer_history::History;
 use tachometer_query::{Labels, Source};
+use tachometer_support::limits::DEFAULT_NOTIFY_FLUSH_LIMIT;
 use tachometer_support::sync::Mutex;
 use tachometer_support::worker::Worker;
 
@@ -201,6 +202,7 @@ impl RuleManagerBuilder {
         // With `export_worst`, the engine exports only the worst values of a label, such as the
         // worst Raft groups. Give it the active alerts, which it uses to rank those values.
         handle.rank_by_alerts(subscriber.clone());
+        handle.finish_at_exit(subscriber.clone(), DEFAULT_NOTIFY_FLUSH_LIMIT);
         handle.subscribe(subscriber, |_, _| {});
         Ok(RuleManager { evaluator, thread })
     }

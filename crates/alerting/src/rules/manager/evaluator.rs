@@ -188,6 +188,11 @@ impl Evaluator {
         }
     }
 
+    /// Waits at most `timeout` until the latest snapshot has been evaluated. Returns whether it has.
+    pub fn wait_until_idle(&self, timeout: Duration) -> bool {
+        self.mailbox.wait_until_idle(timeout)
+    }
+
     /// Passes the selectors of `rules` to the history and to the table of recorded series. The
     /// history prioritizes the selected series and those that the diagnosis of the alerts reads, and
     /// the table may drop samples that no rule reads. Also reports the rules that read further back

@@ -83,9 +83,10 @@ impl Mailbox {
     }
 
     /// Waits until the thread has evaluated the latest snapshot, or until `timeout` elapses.
-    pub(super) fn wait_until_idle(&self, timeout: Duration) {
+    /// Returns `false` in the second case.
+    pub(super) fn wait_until_idle(&self, timeout: Duration) -> bool {
         let has_work = |inner: &mut Inner| inner.is_busy || inner.snapshot.is_some();
-        drop(self.changed.wait_timeout_while(self.inner.lock(), timeout, has_work));
+        !has_work(&mut self.changed.wait_timeout_while(self.inner.lock(), timeout, has_work))
     }
 
     pub(super) fn is_stopping(&self) -> bool {
