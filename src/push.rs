@@ -13,10 +13,9 @@
 //! the target has already received. `Target` has a constructor for each built-in format.
 //!
 //! One thread encodes the snapshots, and each target has its own thread to send them. A target that
-//! is down, slow, unresponsive or misbehaving does not delay targets on other servers. Targets that
-//! share a server connect one at a time, so a target that cannot connect delays the other targets
-//! on its server by up to two seconds. Pushing affects neither recording nor the thread that takes
-//! snapshots, because the pusher reads snapshots that the engine has already published.
+//! is down, slow, unresponsive or misbehaving does not delay the others. Pushing affects neither
+//! recording nor the thread that takes snapshots, because the pusher reads snapshots that the
+//! engine has already published.
 
 #[doc(inline)]
 pub use tachometer_push::{

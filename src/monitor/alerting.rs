@@ -2,6 +2,7 @@
 
 use super::bundles::{BundleRules, BundleWatcher};
 use super::error::{StartError, in_section};
+use super::last_evaluation::LastEvaluation;
 use super::rule_files::{FileWatcher, Fingerprint};
 use super::rule_set::{RuleParts, RuleSet};
 use std::sync::Arc;
@@ -43,7 +44,8 @@ pub(super) struct Alerting {
     /// `None` if the rules read another source.
     pub(super) history: Option<History>,
     /// Watches for newly registered bundles. `None` unless the rules of bundles are evaluated.
-    pub(super) bundle_watcher: Option<Arc<BundleWatcher>>,
+    _bundle_watcher: Option<Arc<BundleWatcher>>,
+    pub(super) last_evaluation: Arc<LastEvaluation>,
     /// `None` if no rule files are configured.
     _file_watcher: Option<FileWatcher>,
 }
@@ -115,12 +117,14 @@ impl Alerting {
             FileWatcher::start(&config.rules, fingerprint, &rules, engine).map_err(in_rules)?;
         let bundle_watcher =
             bundle_rules.map(|bundle_rules| BundleWatcher::start(engine, &rules, bundle_rules));
+        let last_evaluation = LastEvaluation::new(config, engine, &rules, bundle_watcher.as_ref());
         Ok(Some(Alerting {
             rules,
             evaluates_built_in,
             notifier,
             history,
-            bundle_watcher,
+            _bundle_watcher: bundle_watcher,
+            last_evaluation,
             _file_watcher: file_watcher,
         }))
     }

@@ -5,6 +5,8 @@ mod builder;
 mod bundles;
 mod disabled;
 mod error;
+mod flush;
+mod last_evaluation;
 mod rule_files;
 mod rule_set;
 mod start;
@@ -19,11 +21,9 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 use tachometer_alerting::health::Health;
 use tachometer_alerting::notify::Notifier;
-use tachometer_alerting::rules::status::evaluator;
 use tachometer_alerting::rules::{RuleFile, RuleManager};
 use tachometer_config::{Canaries, Config};
 use tachometer_engine::diagnostics::{Level, log_message};
-use tachometer_engine::runtime::EngineExt as _;
 use tachometer_engine::{Engine, Error, ManualClock};
 use tachometer_history::History;
 use tachometer_query::Settings;
@@ -192,8 +192,8 @@ impl Monitor {
     /// # init_metrics().unwrap();
     /// ```
     ///
-    /// The monitor is never dropped. To flush the last updates to the history and to push targets,
-    /// call [`stop`](Monitor::stop) on the returned reference before the process exits.
+    /// The monitor is never dropped. Its last updates are delivered when the process ends, as
+    /// [`stop`](Monitor::stop) describes.
     pub fn keep_running(self) -> &'static Monitor {
         Box::leak(Box::new(self))
     }
@@ -209,8 +209,12 @@ impl Monitor {
     ///
     /// Every rule group is evaluated for the final snapshot, whatever its interval.
     ///
-    /// The timeout is `push.flush_within` plus [`DEFAULT_NOTIFY_FLUSH_LIMIT`]. Call this before
-    /// [`std::process::exit`], which runs no destructors. Further calls return the same result.
+    /// The timeout is `push.flush_within` plus [`DEFAULT_NOTIFY_FLUSH_LIMIT`]. Further calls return
+    /// the same result.
+    ///
+    /// A process that returns from `main`, calls [`std::process::exit`] or dies of a panic delivers
+    /// its last updates without this call. Use it to learn the result, and before an end that runs
+    /// no exit handlers: a fatal signal, `exec`, `_exit`, or `std::process::exit` on Windows.
     pub fn stop(&self) -> bool {
         *self.stop_result.get_or_init(|| {
             // Stop the listener first, so that no health probe sees the stopped engine as a
@@ -219,22 +223,10 @@ impl Monitor {
                 listener.stop();
             }
             self.canaries.lock().stop();
-            let timeout =
-                self.config.push.flush_within.0.saturating_add(DEFAULT_NOTIFY_FLUSH_LIMIT);
+            let timeout = flush_timeout(&self.config);
             let started = Instant::now();
-            // Loading new bundles and evaluating the rules may each use a quarter of the timeout.
-            // Skip the loading in a forked child, which has only inherited the engine.
-            if let Some(Alerting { bundle_watcher: Some(bundle_watcher), .. }) = &self.alerting
-                && !self.engine.handle().is_inherited()
-            {
-                bundle_watcher.load_new_bundles(timeout / 4);
-            }
-            if let Some(rules) = self.rules()
-                && self.config.history.directory.is_some()
-            {
-                // Evaluate the rules first, so that the final snapshot stores the alerts that the
-                // last updates caused.
-                evaluator(rules).flush(timeout / 4);
+            if let Some(alerting) = &self.alerting {
+                alerting.last_evaluation.run();
             }
             let is_flushed = self.engine.shutdown(timeout.saturating_sub(started.elapsed()));
             if !is_flushed {
@@ -247,6 +239,11 @@ impl Monitor {
             is_flushed
         })
     }
+}
+
+/// Returns the longest that a flush of all components takes.
+fn flush_timeout(config: &Config) -> Duration {
+    config.push.flush_within.0.saturating_add(DEFAULT_NOTIFY_FLUSH_LIMIT)
 }
 
 impl Drop for Monitor {

@@ -10,13 +10,13 @@
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]
 
-mod connect_order;
 mod datagrams;
 mod filter;
 mod formats;
 #[cfg(feature = "grpc")]
 mod grpc;
 mod gzip;
+mod ledger;
 pub mod limits;
 mod lines;
 mod metrics;
@@ -45,12 +45,10 @@ pub use status::{Flush, TargetStatus};
 pub use target::{Method, Target};
 pub use validated::check_target;
 
-use connect_order::ConnectOrder;
-use route::Route;
-use scheduler::{Event, LatestSnapshot, Removals, Scheduler, Shared};
+use ledger::Ledger;
+use scheduler::{Event, FlushRequest, LatestSnapshot, Removals, Scheduler, Shared};
 use sender::Sender;
 use spool::Spool;
-use std::collections::HashMap;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock, mpsc};
@@ -61,7 +59,7 @@ use tachometer_engine::runtime::{
     EngineExt as _, EngineHandle, Subscriber, register_self_metrics, spawn_error,
 };
 use tachometer_engine::{Engine, Error, Snapshot};
-use tachometer_net::client::Lookup;
+use tachometer_net::client::{Deadline, Lookup};
 use tachometer_net::settings::check_names;
 use tachometer_support::limits::{
     DEFAULT_PUSH_FLUSH_LIMIT, MAX_PUSH_GONE_SERIES, MAX_PUSH_TARGETS,
@@ -76,9 +74,7 @@ use target_state::{StartContext, TargetState};
 /// The pusher encodes each snapshot as messages, called *payloads*. Each [`Target`] has a bounded
 /// queue of payloads, called its *spool*, and its own interval, timeout and retry backoff.
 ///
-/// A target cannot delay the engine's snapshots or a thread that records metrics. Targets that
-/// share a server connect in turn, so a target that cannot connect delays the next target by up to
-/// two seconds.
+/// A target cannot delay another target, the engine's snapshots or a thread that records metrics.
 ///
 /// At each of a target's intervals, the pusher sends the engine's latest snapshot. If the engine
 /// has taken no new snapshot since the previous push, the push is normally skipped.
@@ -91,6 +87,19 @@ use target_state::{StartContext, TargetState};
 /// Otherwise, the pusher takes a new snapshot. Either way, the final snapshot includes every update
 /// that happened-before the call, except updates made after the engine stopped. The pusher does not
 /// keep the engine running.
+///
+/// The same happens if the process exits or dies of a panic while the pusher is running, unless the
+/// engine has a manual clock. [`Pusher::flush`] delivers without stopping.
+///
+/// # Replacing a pusher
+///
+/// The registry remembers what was sent to each destination of deltas, such as StatsD. A later
+/// pusher continues from there, even with another engine, and first sends what its predecessor left
+/// unsent. While two pushers run with the same such target, only the older one sends to it.
+///
+/// A destination is an address and its headers other than `Authorization`. The new target must also
+/// have the old one's name, or its filter and labels. The last updates of a series that is removed
+/// while no pusher runs are not sent.
 ///
 /// # Metrics
 ///
@@ -154,6 +163,7 @@ struct Inner {
     engine: EngineHandle,
     events: mpsc::Sender<Event>,
     shared: Arc<Shared>,
+    flush_timeout: Duration,
     thread: Worker<(), Flush>,
     /// The result of the final flush. The first call to `stop` sets it.
     flush: OnceLock<Flush>,
@@ -188,11 +198,38 @@ impl Pusher {
         self.0.shared.status.lock().clone()
     }
 
+    /// Takes a snapshot, and sends it and any queued payloads to every target. The pusher keeps
+    /// running. Call this before the process is frozen, as a serverless function is between
+    /// invocations.
+    ///
+    /// Blocks like [`stop`](Pusher::stop). What is not delivered by then stays queued, and is
+    /// retried as usual. If the pusher has stopped, this returns the result of `stop`.
+    ///
+    /// ```
+    /// use tachometer::{Engine, Pusher, Registry, Target};
+    /// # let agent = std::net::UdpSocket::bind("127.0.0.1:0")?;
+    /// # let address = agent.local_addr()?.to_string();
+    /// let registry = Registry::new();
+    /// let jobs = registry.counter("jobs_total", "Jobs done.")?;
+    /// let engine = Engine::builder().registry(&registry).start()?;
+    /// let pusher = Pusher::builder(&engine).target("agent", Target::statsd(address)).start()?;
+    /// for _invocation in 0..3 {
+    ///     jobs.inc();
+    ///     assert!(pusher.flush().is_complete());
+    /// }
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    pub fn flush(&self) -> Flush {
+        self.0.flush()
+    }
+
     /// Sends any queued payloads and the final snapshot to every target, then stops the pusher's
     /// thread.
     ///
     /// Blocks until delivery finishes or the [`flush_within`](PusherBuilder::flush_within) timeout
     /// expires. A backoff in progress is cut short, but a delay that the server requested is not.
+    /// A target that refuses the connection is not waited for.
+    ///
     /// Later calls return the same result. In a forked child process this method does nothing,
     /// because the thread and the queued payloads belong to the parent.
     pub fn stop(&self) -> Flush {
@@ -201,6 +238,27 @@ impl Pusher {
 }
 
 impl Inner {
+    /// See [`Pusher::flush`].
+    fn flush(&self) -> Flush {
+        if self.thread.is_forked() || self.thread.is_current() {
+            return Flush::default();
+        }
+        let deadline = Deadline::after(self.flush_timeout).0;
+        let flush_once = || {
+            self.shared.record_snapshot(self.engine.refresh());
+            let (reply, replies) = mpsc::channel();
+            self.events.send(Event::Flush(FlushRequest { deadline, reply })).ok()?;
+            replies.recv().ok()
+        };
+        let reply = match flush_once() {
+            // A series that replaces a removed one is sent only after that one's final value.
+            Some(reply) if reply.has_withheld_series && reply.flush.is_complete() => flush_once(),
+            reply => reply,
+        };
+        // A thread that is stopping does not reply.
+        reply.map_or_else(|| self.stop(), |reply| reply.flush)
+    }
+
     /// See [`Pusher::stop`].
     fn stop(&self) -> Flush {
         if self.thread.is_forked() || self.thread.is_current() {
@@ -244,7 +302,7 @@ impl PusherBuilder {
         self
     }
 
-    /// Sets the timeout for the final flush, across all targets. The default is 5 s.
+    /// Sets the timeout for a flush, across all targets. The default is 5 s.
     pub fn flush_within(mut self, timeout: Duration) -> Self {
         self.flush_timeout = timeout;
         self
@@ -308,6 +366,8 @@ impl PusherBuilder {
         let start = StartContext {
             engine: &self.engine,
             labels: &labels,
+            ledger: &Ledger::of(&self.registry),
+            pusher: ledger::new_pusher_id(),
             generation: latest.generation(),
             now: Instant::now(),
         };
@@ -316,7 +376,6 @@ impl PusherBuilder {
         let mut targets = Vec::new();
         let mut senders = Vec::new();
         let mut removals = Vec::new();
-        let mut connect_orders = HashMap::<_, ConnectOrder>::new();
         for (name, target) in self.targets {
             if let Some(cause) = target.environment.disabled_by {
                 log_message(Level::Info, format!("push target {name:?} is turned off by {cause}"));
@@ -343,18 +402,11 @@ impl PusherBuilder {
                 metrics::TargetMetrics::register(&registry.scope([("target", &*name)])?)
             })?;
 
-            // HTTP targets with the same host and port take turns to connect.
-            let order = match &target.route {
-                Route::Http { url, .. } => {
-                    connect_orders.entry(url.authority.to_string()).or_default().clone()
-                }
-                _ => ConnectOrder::default(),
-            };
             let index = targets.len();
             let events = events.clone();
             // Sending fails only once the pusher has stopped.
             let on_finished = move |attempt| drop(events.send(Event::Finished(index, attempt)));
-            senders.push(Sender::start(transport, order, &target.settings, on_finished)?);
+            senders.push(Sender::start(transport, &target.settings, on_finished)?);
             let tracker =
                 target.filter(&labels).map_or_else(|| shared_tracker.clone(), new_tracker);
             targets.push(TargetState::new(target, spool, metrics, tracker.clone(), start));
@@ -365,21 +417,33 @@ impl PusherBuilder {
         let latest_snapshot =
             Mutex::new(LatestSnapshot { latest, removals, max_removed: MAX_PUSH_GONE_SERIES });
         let shared = Arc::new(Shared { status: Mutex::new(status), latest_snapshot });
-        let scheduler = Scheduler {
+        let mut scheduler = Scheduler {
+            engine: self.engine.clone(),
             events: event_receiver,
             targets,
             senders,
             shared: shared.clone(),
             flush_timeout: self.flush_timeout,
             flush_started_at: None,
+            flush_requests: Vec::new(),
+            is_stopping: false,
         };
-        let run = move |_: &Mailbox| scheduler.run();
+        let (resuming, resumed) = mpsc::channel::<()>();
+        let run = move |_: &Mailbox| {
+            scheduler.resume_targets();
+            drop(resuming);
+            scheduler.run()
+        };
         let thread = Worker::spawn("tachometer-push", "start the pusher", Mailbox::default(), run)
             .map_err(spawn_error)?;
+        // A target that resumes gets a new tracker, which must see all snapshots after this call.
+        let _ = resumed.recv();
 
+        let PusherBuilder { engine, flush_timeout, .. } = self;
         let flush = OnceLock::new();
-        let inner = Arc::new(Inner { engine: self.engine, events, shared, thread, flush });
+        let inner = Arc::new(Inner { engine, events, shared, flush_timeout, thread, flush });
         let subscriber = Arc::downgrade(&inner);
+        inner.engine.finish_at_exit(subscriber.clone(), flush_timeout);
         // The engine can precompute each histogram's increase, but the pusher does not need that.
         inner.engine.subscribe_without_increases(subscriber);
         // Pick up any snapshot that was published between reading `latest` and subscribing.

@@ -141,6 +141,10 @@ pub trait Protocol: Send + fmt::Debug {
     /// lost payload contained, so no data is lost however long the target is down. With the
     /// default, `false`, payloads are prepared at every interval, each with its own timestamp. They
     /// wait in the target's queue, the [spool](super::Target::spool), until they can be sent.
+    ///
+    /// If an earlier pusher sent deltas to the same destination, a protocol that returns `true`
+    /// first prepares that pusher's last snapshot. The payloads are not sent, but
+    /// [acknowledged](Protocol::acknowledged) at once, so the next ones have only what is new.
     fn waits(&self) -> bool {
         false
     }

@@ -8,14 +8,18 @@ use super::sender::{Attempt, Sender, SpoolHead};
 use super::status::{Flush, TargetStatus};
 use super::target_state::{DueSnapshot, TargetState};
 use std::sync::Arc;
-use std::sync::mpsc::Receiver;
+use std::sync::mpsc::{self, Receiver};
 use std::time::{Duration, Instant};
 use tachometer_engine::Snapshot;
 use tachometer_engine::columns::{RemovedSeries, SumTracker};
 use tachometer_engine::resources::{CpuGuard, Work};
+use tachometer_engine::runtime::EngineHandle;
 use tachometer_net::client::Deadline;
-use tachometer_net::delivery::{Delivery, Outcome};
+use tachometer_net::delivery::{Delivery, Outcome, Reason};
 use tachometer_support::sync::Mutex;
+
+/// How often a target checks whether the pusher that it replaces has stopped.
+const STANDBY_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The state shared by the pusher's thread and its handle.
 #[derive(Debug)]
@@ -82,19 +86,40 @@ impl Shared {
 pub(super) enum Event {
     /// An attempt to send to the target with this index has ended.
     Finished(usize, Attempt),
+    /// A snapshot has been recorded, and a caller waits for its delivery.
+    Flush(FlushRequest),
     /// The final snapshot has been recorded, so the thread flushes and exits.
     Stop,
 }
 
+/// A call of [`Pusher::flush`](crate::Pusher::flush).
+#[derive(Debug)]
+pub(super) struct FlushRequest {
+    pub(super) deadline: Instant,
+    pub(super) reply: mpsc::Sender<FlushReply>,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct FlushReply {
+    pub(super) flush: Flush,
+    /// Whether a target has left out a live series, which its next push includes.
+    pub(super) has_withheld_series: bool,
+}
+
 /// Drives all targets on the pusher's thread.
 pub(super) struct Scheduler {
+    pub(super) engine: EngineHandle,
     pub(super) events: Receiver<Event>,
     pub(super) targets: Vec<TargetState>,
     /// The sender of each target.
     pub(super) senders: Vec<Sender>,
     pub(super) shared: Arc<Shared>,
     pub(super) flush_timeout: Duration,
+    /// When the latest flush began. `None` if no flush is in progress.
     pub(super) flush_started_at: Option<Instant>,
+    pub(super) flush_requests: Vec<FlushRequest>,
+    /// Whether the final flush has begun.
+    pub(super) is_stopping: bool,
 }
 
 impl Scheduler {
@@ -107,18 +132,24 @@ impl Scheduler {
         let mut flush_deadline = None;
         loop {
             let push_times = self.targets.iter().filter_map(|target| target.next_push_at);
-            let wake_at = push_times.chain(flush_deadline).min();
+            let deadlines = self.flush_requests.iter().map(|request| request.deadline);
+            let is_standing_by = self.targets.iter().any(TargetState::is_standing_by);
+            let next_check = is_standing_by.then(|| Instant::now() + STANDBY_INTERVAL);
+            let wake_at = push_times.chain(deadlines).chain(flush_deadline).chain(next_check).min();
             let timeout =
                 wake_at.map_or(Duration::MAX, |at| at.saturating_duration_since(Instant::now()));
             let event = self.events.recv_timeout(timeout);
 
             let _cpu_guard = CpuGuard::begin(Work::Pushes);
+            self.resume_targets();
             match event {
                 Ok(Event::Finished(index, attempt)) => self.finish_attempt(index, attempt),
-                Ok(Event::Stop) => flush_deadline = Some(self.begin_flush()),
-                Err(_) => {}
+                Ok(Event::Flush(request)) if !self.is_stopping => self.begin_flush(request),
+                Ok(Event::Stop) => flush_deadline = Some(self.begin_final_flush()),
+                Ok(Event::Flush(_)) | Err(_) => {}
             }
             self.prepare_due_pushes();
+            self.answer_flush_requests();
 
             let is_over = |sender: &Sender| sender.mailbox.lock().is_flush_over(Instant::now());
             if flush_deadline.is_some() && self.senders.iter().all(is_over) {
@@ -141,51 +172,130 @@ impl Scheduler {
             target.spool.is_sending = delivery.is_attempting();
             change(target, delivery, &self.shared);
             delivery.queue.payload = target.spool.first().map(|entry| entry.payload.clone());
-            // Start the attempt here instead of on the sender's thread, so that targets that share
-            // a server connect in the order in which they were added.
+            // Start the attempt here, so that a newer payload cannot displace this one before the
+            // sender's thread wakes.
             delivery.start_attempt_if_due(Instant::now());
             target.update_status()
         });
         self.shared.status.lock()[index] = status;
     }
 
+    /// Lets each target that stands by continue where an earlier pusher has stopped, if one has.
+    pub(super) fn resume_targets(&mut self) {
+        if !self.is_stopping {
+            (0..self.targets.len()).for_each(|index| self.resume_target(index, false));
+        }
+    }
+
+    /// Ends the standby of the target at `index`, unless it must wait for another pusher.
+    fn resume_target(&mut self, index: usize, is_push_due: bool) {
+        let Some(position) = self.targets[index].claim_destination(is_push_due) else { return };
+        // The earlier pusher may have sent a snapshot that this one has not seen yet.
+        self.shared.record_snapshot(self.engine.latest());
+        let engine = self.engine.clone();
+        self.update_target(index, |target, _, shared| {
+            let new_tracker = target.resume(position, &engine);
+            let LatestSnapshot { latest, removals, .. } = &mut *shared.latest_snapshot.lock();
+            // The position has the removed series that the earlier pusher has not sent.
+            removals[index].series = RemovedSeries::default();
+            if let Some(tracker) = new_tracker {
+                tracker.advance(latest.clone());
+                removals[index].tracker = Some(tracker);
+            }
+        });
+    }
+
+    /// Calls `push` with the latest snapshot, and the series removed since the target's last push.
+    fn push_to(
+        &mut self,
+        index: usize,
+        push: impl FnOnce(&mut TargetState, &mut Delivery<SpoolHead>, DueSnapshot, RemovedSeries),
+    ) {
+        self.resume_target(index, true);
+        self.update_target(index, |target, delivery, shared| {
+            let (latest, removed_series) = shared.take_push_input(index);
+            push(target, delivery, latest, removed_series);
+        });
+    }
+
     fn prepare_due_pushes(&mut self) {
         let now = Instant::now();
         for index in 0..self.targets.len() {
             if self.targets[index].next_push_at.is_some_and(|due| due <= now) {
-                self.update_target(index, |target, _, shared| {
-                    let (latest, removed_series) = shared.take_push_input(index);
-                    target.start_push(now, latest, removed_series);
+                self.push_to(index, |target, _, latest, removed| {
+                    target.start_push(now, latest, removed);
                 });
             }
         }
     }
 
     fn finish_attempt(&mut self, index: usize, attempt: Attempt) {
+        let is_flushing = self.flush_started_at.is_some();
         let is_in_flush = self.flush_started_at.is_some_and(|start| start <= attempt.started_at);
+        let is_stopping = self.is_stopping;
         self.update_target(index, |target, delivery, _| {
             if attempt.datagram_bytes_sent > 0 {
                 delivery.record_progress();
             }
             let outcome = target.finish_attempt(attempt);
             delivery.finish_attempt(&outcome);
-            if is_in_flush
-                && matches!(outcome, Outcome::Failed { .. })
-                && !target.retries_in_flush()
-            {
-                delivery.begin_flush(Deadline::after(Duration::ZERO));
+            let Outcome::Failed { reason, .. } = outcome else { return };
+            if is_in_flush {
+                target.count_flush_failure(reason);
+            }
+            if is_flushing && target.is_left_out_of_flush() {
+                if is_stopping {
+                    delivery.begin_flush(Deadline::after(Duration::ZERO));
+                }
+            } else if is_flushing && (!is_in_flush || reason == Reason::Connect) {
+                // A flush makes an attempt of its own, and a second one after a refusal.
+                delivery.record_progress();
             }
         });
     }
 
-    /// Queues the final snapshot for each target, and returns the deadline for delivering it.
-    fn begin_flush(&mut self) -> Instant {
+    /// Queues the latest snapshot for each target, and cuts their backoffs short.
+    fn begin_flush(&mut self, request: FlushRequest) {
         self.flush_started_at = Some(Instant::now());
+        self.flush_requests.push(request);
+        for index in 0..self.targets.len() {
+            self.push_to(index, |target, delivery, latest, removed| {
+                target.begin_flush(latest, removed);
+                delivery.record_progress();
+            });
+        }
+    }
+
+    /// Replies to the callers whose flush has ended or timed out.
+    fn answer_flush_requests(&mut self) {
+        if self.flush_requests.is_empty() {
+            return;
+        }
+        let is_done =
+            |target: &TargetState| target.spool.len() == 0 || target.is_left_out_of_flush();
+        let is_over = self.targets.iter().all(is_done);
+        let now = Instant::now();
+        let has_loss = self.targets.iter().any(|target| target.has_lost_data);
+        let reply = FlushReply {
+            flush: Flush::new(self.shared.status.lock().clone(), has_loss),
+            has_withheld_series: self.targets.iter().any(|target| target.has_withheld_series),
+        };
+        for request in self.flush_requests.extract_if(.., |it| is_over || it.deadline <= now) {
+            let _ = request.reply.send(reply.clone());
+        }
+        if self.flush_requests.is_empty() && !self.is_stopping {
+            self.flush_started_at = None;
+        }
+    }
+
+    /// Queues the final snapshot for each target, and returns the deadline for delivering it.
+    fn begin_final_flush(&mut self) -> Instant {
+        self.flush_started_at = Some(Instant::now());
+        self.is_stopping = true;
         let deadline = Deadline::after(self.flush_timeout);
         for index in 0..self.targets.len() {
-            self.update_target(index, |target, delivery, shared| {
-                let (latest, removed_series) = shared.take_push_input(index);
-                target.queue_final_snapshot(latest, removed_series);
+            self.push_to(index, |target, delivery, latest, removed| {
+                target.queue_final_snapshot(latest, removed);
                 delivery.begin_flush(deadline);
             });
         }
@@ -195,8 +305,10 @@ impl Scheduler {
     fn close(mut self) -> Flush {
         // Process the attempts that have just ended. Otherwise a delivered payload could stay in a
         // spool file, and the next process would send it again.
-        while let Ok(Event::Finished(index, attempt)) = self.events.try_recv() {
-            self.finish_attempt(index, attempt);
+        while let Ok(event) = self.events.try_recv() {
+            if let Event::Finished(index, attempt) = event {
+                self.finish_attempt(index, attempt);
+            }
         }
         // Dropping the senders aborts the attempts in progress.
         self.senders.clear();
@@ -206,9 +318,11 @@ impl Scheduler {
             }
         }
         let has_loss = self.targets.iter().any(|target| target.has_lost_data);
-        let targets: Vec<TargetStatus> = self.targets.into_iter().map(TargetState::close).collect();
+        let close = |(index, target): (usize, TargetState)| {
+            target.close(self.shared.take_push_input(index).1)
+        };
+        let targets: Vec<TargetStatus> = self.targets.into_iter().enumerate().map(close).collect();
         *self.shared.status.lock() = targets.clone();
-        let is_delivered = !has_loss && targets.iter().all(|target| target.waiting == 0);
-        Flush { targets, is_delivered }
+        Flush::new(targets, has_loss)
     }
 }

@@ -2,7 +2,6 @@
 //! target. The target's spool (its queue of payloads) stays on the pusher's thread, which passes
 //! the first payload to the loop and interprets each response.
 
-use super::connect_order::{ConnectOrder, Ticket};
 use super::protocol::Payload;
 use super::target::Settings;
 use super::transport::{SendResult, Transport};
@@ -20,18 +19,17 @@ use tachometer_support::worker::{Mailbox, Worker};
 pub(super) struct SpoolHead {
     /// The first payload in the spool.
     pub(super) payload: Option<Arc<Payload>>,
-    order: ConnectOrder,
 }
 
 impl Queue for SpoolHead {
-    type Batch = (Arc<Payload>, Ticket);
+    type Batch = Arc<Payload>;
 
     fn is_empty(&self) -> bool {
         self.payload.is_none()
     }
 
     fn next_batch(&mut self) -> Option<Self::Batch> {
-        Some((self.payload.clone()?, self.order.ticket()))
+        self.payload.clone()
     }
 }
 
@@ -55,21 +53,20 @@ impl Sender {
     /// Starts the thread, which calls `on_finished` after each attempt.
     pub(super) fn start(
         transport: Transport,
-        order: ConnectOrder,
         settings: &Settings,
         on_finished: impl Fn(Attempt) + Send + 'static,
     ) -> Result<Sender, Error> {
         let backoff =
             Backoff::new(settings.min_backoff, settings.max_backoff, MAX_PUSH_RETRY_AFTER);
-        let mailbox = Mailbox::new(Delivery::new(SpoolHead { payload: None, order }, backoff));
+        let mailbox = Mailbox::new(Delivery::new(SpoolHead { payload: None }, backoff));
         let transport = Arc::new(transport);
         let sender = Sender { mailbox: mailbox.clone(), transport: transport.clone() };
         let timeout = settings.timeout;
         let run = move |mailbox: &Mailbox<Delivery<SpoolHead>>| {
             // The closure's second argument is the time left until the shutdown deadline. It is not
             // needed, because at that deadline the `Sender` is dropped, which aborts the attempt.
-            delivery::run(mailbox, |(payload, ticket), _| {
-                on_finished(make_attempt(&transport, &payload, ticket, timeout));
+            delivery::run(mailbox, |payload, _| {
+                on_finished(make_attempt(&transport, &payload, timeout));
             });
         };
         // The thread is not joined, because connecting cannot be interrupted.
@@ -79,30 +76,13 @@ impl Sender {
     }
 }
 
-/// Waits until `ticket` allows this request to connect to the server, and sends `payload`.
-fn make_attempt(
-    transport: &Transport,
-    payload: &Arc<Payload>,
-    ticket: Ticket,
-    timeout: Duration,
-) -> Attempt {
+fn make_attempt(transport: &Transport, payload: &Arc<Payload>, timeout: Duration) -> Attempt {
     let started_at = Instant::now();
-    let release_next = ticket.wait(timeout);
-    // The next request to this server may start as soon as this one has connected.
-    if let Some(dialer) = transport.dialer() {
-        dialer.drop_on_connect(Some(release_next));
-    }
-
     let _cpu_timer = CpuGuard::begin(Work::Pushes);
     let mut datagram_bytes_sent = 0;
     let send = AssertUnwindSafe(|| transport.send(payload, timeout, &mut datagram_bytes_sent));
     let result = catch_unwind(send)
         .unwrap_or_else(|_| Err(Outcome::failed(Reason::Panic, "the client panicked")));
-
-    // Let the next request start, even if this attempt failed before it connected.
-    if let Some(dialer) = transport.dialer() {
-        dialer.drop_on_connect(None);
-    }
     Attempt { result, datagram_bytes_sent, started_at, duration: started_at.elapsed() }
 }
 

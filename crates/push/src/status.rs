@@ -31,18 +31,23 @@ pub struct TargetStatus {
     pub spool_error: Option<String>,
 }
 
-/// The result of the final flush, which delivers the queued payloads when the pusher stops.
+/// The result of a [flush](crate::Pusher::flush), or of the final one when the pusher stops.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Flush {
-    /// The final status of each target. Payloads that were still queued were dropped, or remain in
-    /// the spool file if there is one.
+    /// The status of each target. Payloads that were still queued after the final flush were
+    /// dropped, or remain in the spool file if there is one.
     pub targets: Vec<TargetStatus>,
-    /// Whether every target accepted everything, from the first push to the final snapshot.
+    /// Whether every target accepted everything, from the first push to the end of the flush.
     pub(crate) is_delivered: bool,
 }
 
 impl Flush {
+    pub(crate) fn new(targets: Vec<TargetStatus>, has_loss: bool) -> Flush {
+        let is_delivered = !has_loss && targets.iter().all(|target| target.waiting == 0);
+        Flush { targets, is_delivered }
+    }
+
     /// Returns `true` if no payloads were left in any target's queue.
     pub fn is_complete(&self) -> bool {
         self.targets.iter().all(|target| target.waiting == 0)

@@ -4,15 +4,18 @@
 //! When a series is removed from the registry, its final value is added to the next snapshot that
 //! is passed to [`Protocol::prepare`], so that its last updates are not lost.
 
+mod handover;
 mod responses;
 
 use super::gzip;
+use super::ledger::Ledger;
 use super::metrics::{self, DropReason, FailureReason, Reporter, TargetMetrics};
 use super::protocol::{Part, Payload, Protocol};
 use super::route::Route;
 use super::spool::Spool;
 use super::status::TargetStatus;
 use super::validated::ValidatedTarget;
+use handover::Handover;
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -23,10 +26,14 @@ use tachometer_engine::columns::{
 };
 use tachometer_engine::naming::Labels;
 use tachometer_engine::runtime::EngineHandle;
-use tachometer_net::delivery::Status;
+use tachometer_net::delivery::{Reason, Status};
 use tachometer_support::limits::MAX_PUSH_GONE_SERIES;
 
 const PROTOCOL_PANICKED: &str = "its protocol panicked";
+
+/// The number of refused connections after which a flush stops waiting for a target. The second
+/// attempt resolves the hostname again, so it finds a server that has moved.
+const MAX_FLUSH_REFUSALS: u8 = 2;
 
 /// The schedule, spool and delivery state of one target.
 pub(super) struct TargetState {
@@ -57,10 +64,14 @@ pub(super) struct TargetState {
     queued_removals: VecDeque<RemovedSeries>,
     /// Whether a live series was left out of the last prepared snapshot, because a removed series
     /// had the same labels. The next push must then happen even if there is no newer snapshot.
-    has_withheld_series: bool,
+    pub(super) has_withheld_series: bool,
     /// The generation (sequence number) of the last prepared snapshot. It starts at
     /// [`StartContext::generation`].
     prepared_generation: u64,
+    /// What the next pusher must know to continue. `None` unless the target receives deltas.
+    handover: Option<Handover>,
+    /// The number of connections that the target has refused since the latest flush began.
+    flush_refusals: u8,
     /// The number of payloads made from the last prepared snapshot.
     prepared_payload_count: usize,
     /// Whether a payload or a point was ever dropped or rejected.
@@ -89,6 +100,9 @@ pub(super) struct StartContext<'a> {
     pub(super) engine: &'a EngineHandle,
     /// The labels that the engine adds to every series.
     pub(super) labels: &'a Labels,
+    pub(super) ledger: &'a Arc<Ledger>,
+    /// Identifies the pusher in the ledger.
+    pub(super) pusher: u64,
     /// The generation of the latest snapshot. Only later ones are pushed.
     pub(super) generation: u64,
     pub(super) now: Instant,
@@ -106,6 +120,8 @@ impl TargetState {
             reporter: metrics::reporter(start.engine, &target.name, metrics.as_ref()),
             next_push_at: start.now.checked_add(target.settings.interval),
             preparer: SnapshotPreparer::new(target.labels(start.labels)),
+            handover: Handover::new(&target, start),
+            flush_refusals: 0,
             target,
             spool,
             metrics,
@@ -145,6 +161,12 @@ impl TargetState {
         self.prepare_or_defer(latest, removed);
     }
 
+    /// Prepares a push that is not on the schedule.
+    pub(super) fn begin_flush(&mut self, latest: DueSnapshot, removed: RemovedSeries) {
+        self.flush_refusals = 0;
+        self.prepare_or_defer(latest, removed);
+    }
+
     /// Stops the regular pushes, and queues the final snapshot.
     pub(super) fn queue_final_snapshot(
         &mut self,
@@ -153,7 +175,7 @@ impl TargetState {
     ) {
         self.next_push_at = None;
         self.final_snapshot = Some(final_snapshot.clone());
-        self.prepare_or_defer(final_snapshot, removed);
+        self.begin_flush(final_snapshot, removed);
         self.prepare_deferred();
     }
 
@@ -179,6 +201,7 @@ impl TargetState {
             && self.next_push_at.is_none()
             && self.target.protocol.has_lost_markers()
         {
+            self.record_repetition();
             self.prepared_payload_count = 0;
             self.enqueue_payloads(|protocol, payloads| protocol.prepare(&snapshot, payloads));
         }
@@ -205,16 +228,28 @@ impl TargetState {
         }
     }
 
-    /// Whether the final flush waits for a target that has failed. A local socket that is missing
-    /// or full must not delay the end of the process.
-    pub(super) fn retries_in_flush(&self) -> bool {
-        !matches!(self.target.route, Route::UnixDatagrams { .. })
+    /// Records that an attempt of the flush in progress has failed.
+    pub(super) fn count_flush_failure(&mut self, reason: Reason) {
+        if matches!(self.target.route, Route::UnixDatagrams { .. }) {
+            // A local socket that is missing or full gets no second attempt.
+            self.flush_refusals = MAX_FLUSH_REFUSALS;
+        } else if reason == Reason::Connect {
+            self.flush_refusals = self.flush_refusals.saturating_add(1);
+        }
+    }
+
+    /// Whether the flush in progress has stopped waiting for this target, because nothing listens.
+    pub(super) fn is_left_out_of_flush(&self) -> bool {
+        self.flush_refusals >= MAX_FLUSH_REFUSALS
     }
 
     /// Collects the `removed` series, and prepares the snapshot if it has anything new. If the
     /// protocol [waits](Protocol::waits) and earlier payloads are still queued, defers the snapshot
     /// instead.
     fn prepare_or_defer(&mut self, due_snapshot: DueSnapshot, removed: RemovedSeries) {
+        if self.is_standing_by() {
+            return;
+        }
         let snapshot = &due_snapshot.snapshot;
         self.max_removed = self.max_removed.max(snapshot.len()).max(removed.required_limit());
         self.removed_series.join(removed, self.max_removed);
@@ -236,6 +271,7 @@ impl TargetState {
     /// Encodes a snapshot together with the removed series, and queues the payloads.
     fn prepare(&mut self, due_snapshot: &DueSnapshot) {
         let snapshot = &self.select_series(due_snapshot);
+        self.settle_last_push();
         self.prepared_generation = snapshot.generation();
         self.prepared_payload_count = 0;
 
@@ -262,6 +298,7 @@ impl TargetState {
         let snapshot = self.remove_buckets(snapshot);
         self.has_withheld_series = has_withheld_series;
         self.last_prepared = Some(snapshot.clone());
+        self.record_push(&due_snapshot.snapshot, &removed);
 
         // If the protocol waits for each delivery, or newer payloads replace older ones, keep the
         // removed series so that they can be resent if the payload is lost. Other targets get the
@@ -279,6 +316,7 @@ impl TargetState {
         let protocol = &mut *self.target.protocol;
         let encode = AssertUnwindSafe(|| encode(protocol, &mut payloads));
         if catch_unwind(encode).is_err() {
+            self.record_loss();
             self.has_lost_data = true;
             self.reporter.log_data_loss(PROTOCOL_PANICKED);
             return self.reporter.count_failure(FailureReason::Panic, PROTOCOL_PANICKED);
@@ -306,6 +344,7 @@ impl TargetState {
     fn handle_lost_payload(&mut self, part: Option<Part>, reason: DropReason) {
         self.count_drop(reason);
         let Some(part) = part else { return };
+        self.record_loss();
         self.sent_gauges = Cursor::new(Tracked::Scalars);
         // Requeue all of the snapshot's removed series. Some may have been delivered in another of
         // its payloads, but encoding their final values again does not count them twice.
@@ -369,12 +408,14 @@ impl TargetState {
     }
 
     /// Closes the spool. The returned status counts the payloads that were not delivered before the
-    /// pusher stopped.
-    pub(super) fn close(mut self) -> TargetStatus {
+    /// pusher stopped. `removed` has the series that were removed after the final snapshot.
+    pub(super) fn close(mut self, removed: RemovedSeries) -> TargetStatus {
         let waiting = self.spool.len() + usize::from(self.deferred_snapshot.is_some());
         let waiting_bytes = self.spool.bytes();
         self.spool.is_sending = false;
-        for entry in self.spool.close() {
+        let unsent = self.spool.close();
+        self.hand_over(&unsent, removed);
+        for entry in unsent {
             self.handle_lost_payload(entry.part, DropReason::Shutdown);
         }
         if self.deferred_snapshot.is_some() {

@@ -61,7 +61,7 @@ pub(super) enum Transport {
 
 impl Transport {
     /// Returns the dialer, unless the target is at a Unix socket.
-    pub(super) fn dialer(&self) -> Option<&Dialer> {
+    fn dialer(&self) -> Option<&Dialer> {
         match self {
             Transport::Http { client, .. } => client.dialer(),
             #[cfg(feature = "grpc")]

@@ -8,6 +8,9 @@ mod alerts;
 mod built_in;
 mod canary;
 mod disabled;
+#[cfg(unix)]
+mod exit;
+mod flush;
 mod groups;
 mod identity;
 mod lifetime;

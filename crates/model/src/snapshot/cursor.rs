@@ -300,7 +300,9 @@ impl<'a> Diff<'a> {
     /// Returns `true` if the snapshot is the one that directly follows the committed snapshot.
     #[inline]
     pub fn is_consecutive(self) -> bool {
-        self.committed.generation + 1 == self.snapshot.generation()
+        // A snapshot that was given generation 0 may be any number of snapshots old.
+        let is_renumbered = self.committed.generation == 0 && self.earlier_time().is_some();
+        !is_renumbered && self.committed.generation + 1 == self.snapshot.generation()
     }
 
     /// Returns the series of the [earlier layout](Diff::earlier_layout) that have ended, in the

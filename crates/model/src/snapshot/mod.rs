@@ -419,6 +419,9 @@ pub trait SnapshotExt {
     /// Returns a snapshot with the same metadata and the given columns.
     fn with_columns(&self, columns: Columns) -> Snapshot;
 
+    /// Returns a copy with generation 0, which thus precedes every snapshot of any engine.
+    fn before_first_generation(&self) -> Snapshot;
+
     /// Returns the columns for modification, so that a snapshot without readers can be reused.
     fn columns_mut(&mut self) -> &mut Columns;
 
@@ -450,6 +453,12 @@ impl SnapshotExt for Snapshot {
 
     fn with_columns(&self, columns: Columns) -> Snapshot {
         Snapshot { header: self.header.clone(), columns }
+    }
+
+    #[inline]
+    fn before_first_generation(&self) -> Snapshot {
+        let header = Header { generation: 0, ..self.header.clone() };
+        Snapshot { header, columns: self.columns.copy_values() }
     }
 
     fn columns_mut(&mut self) -> &mut Columns {

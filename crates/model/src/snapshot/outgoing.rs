@@ -11,7 +11,6 @@
 //!   has taken its labels.
 //! - A summary appears with all of its parts, so that encoders can still export it as a summary.
 
-use super::bucket_delta::BucketDeltas;
 use super::columns::HistogramRow;
 use super::cursor::{Cursor, Matching};
 use super::{Columns, Snapshot, SnapshotExt as _};
@@ -303,19 +302,7 @@ impl SnapshotPreparer {
             return (now.clone(), false);
         }
 
-        let mut columns = Columns {
-            layout: self.cached_layout.clone(),
-            scalars: source.scalars.clone(),
-            cut_number: source.cut_number,
-            histograms: source.histograms.clone(),
-            cumulative: source.cumulative.clone(),
-            versions: source.versions.clone(),
-            extremes: source.extremes.clone(),
-            exemplars: source.exemplars.clone(),
-            spare_rows: Default::default(),
-            demand: source.demand.clone(),
-            bucket_deltas: BucketDeltas::default(),
-        };
+        let mut columns = Columns { layout: self.cached_layout.clone(), ..source.copy_values() };
         let is_cached = self.cached_source_id == source.layout.id
             && self.cached_zero_series_count == zero_series_count;
         if is_cached && removed_series.is_empty() {

@@ -11,7 +11,7 @@ use crate::url::{Authority, Url};
 use std::io::{self, ErrorKind};
 use std::net::{Shutdown, SocketAddr, TcpStream};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Weak, mpsc};
+use std::sync::{Arc, Weak};
 use tachometer_engine::Error;
 use tachometer_support::sync::Mutex;
 
@@ -30,8 +30,6 @@ pub struct Dialer {
     /// The most recent connection, which `abort` shuts down.
     latest_stream: Mutex<Weak<TcpStream>>,
     is_aborted: AtomicBool,
-    /// The sender that was passed to [`Dialer::drop_on_connect`].
-    on_connect: Mutex<Option<mpsc::Sender<()>>>,
 }
 
 tachometer_engine::debug! { Dialer { target } }
@@ -58,7 +56,6 @@ impl Dialer {
             failure_count: AtomicU64::new(0),
             latest_stream: Mutex::default(),
             is_aborted: AtomicBool::new(false),
-            on_connect: Mutex::default(),
         }
     }
 
@@ -162,18 +159,9 @@ impl Dialer {
         Err(Failure::new(FailureKind::Connect, format!("cannot connect to {peer}{last_error}")))
     }
 
-    /// Stores `sender`, and drops it when the next TCP connection is established. Another thread
-    /// can therefore wait for the connection by blocking on the channel's receiver.
-    ///
-    /// A sender that was stored earlier is dropped now.
-    pub fn drop_on_connect(&self, sender: Option<mpsc::Sender<()>>) {
-        *self.on_connect.lock() = sender;
-    }
-
     /// Registers a new connection so that `abort` can shut it down, and opens the tunnel through
     /// the proxy if one is needed.
     fn finish_connecting(&self, stream: TcpStream, deadline: Deadline) -> Result<Socket, Failure> {
-        self.drop_on_connect(None);
         // Ignore an error, because without this option requests only take longer.
         let _ = stream.set_nodelay(true);
         let stream = Arc::new(stream);

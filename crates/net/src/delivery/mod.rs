@@ -67,7 +67,7 @@ impl<Q: Queue> Delivery<Q> {
     }
 
     /// Starts an attempt if one is due. [`run`] calls this method itself. Another thread needs to
-    /// call it only to control the order in which the attempts of several endpoints start.
+    /// call it only if the attempt must have started before that thread releases the lock.
     pub fn start_attempt_if_due(&mut self, now: Instant) {
         if self.is_attempting || self.backoff.retry_at().is_some_and(|at| now < at) {
             return;

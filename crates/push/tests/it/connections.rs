@@ -3,6 +3,7 @@
 //! `node.step(&pusher)` increments the counter `n_total` and queues a snapshot for each target.
 
 use crate::node::{Node, OK, SHORT_DELAY, start, text_target, with_short_delays};
+use std::collections::HashSet;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::Path;
@@ -337,7 +338,7 @@ fn otlp_targets_and_proxies_follow_the_environment() {
 }
 
 #[test]
-fn targets_of_one_server_connect_in_order_without_waiting_for_responses() {
+fn targets_of_one_server_do_not_wait_for_each_other() {
     let registry = Registry::new();
     registry.counter("n_total", "N.").unwrap().inc();
     let engine = Engine::builder().registry(&registry).own_metrics(false).start().unwrap();
@@ -355,10 +356,12 @@ fn targets_of_one_server_connect_in_order_without_waiting_for_responses() {
     // No request is answered until all have arrived.
     let mut connections: Vec<_> =
         paths.iter().map(|_| BufReader::new(server.accept().unwrap().0)).collect();
-    for (connection, path) in connections.iter_mut().zip(&paths) {
+    let mut expected =
+        HashSet::<_>::from_iter(paths.iter().map(|path| format!("POST {path} HTTP/1.1\r\n")));
+    for connection in &mut connections {
         let mut line = String::new();
         connection.read_line(&mut line).unwrap();
-        assert_eq!(line, format!("POST {path} HTTP/1.1\r\n"));
+        assert!(expected.remove(&line), "{line}");
         connection.get_mut().write_all(b"HTTP/1.1 204 No Content\r\n\r\n").unwrap();
     }
     assert!(flush.join().unwrap().is_complete());

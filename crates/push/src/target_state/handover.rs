@@ -1,0 +1,184 @@
+//! Passes a target's position from one pusher to the next, through the [ledger](crate::ledger).
+//!
+//! The position is a snapshot of the engine, not the state of an encoder. The next pusher encodes
+//! that snapshot with its own filter and protocol, and acknowledges the payloads without sending
+//! them. This works for any format of deltas, and after the settings have changed.
+
+use super::{PROTOCOL_PANICKED, StartContext, TargetState};
+use crate::ledger::{Account, Position, Push};
+use crate::metrics::FailureReason;
+use crate::protocol::Part;
+use crate::spool::Entry;
+use crate::validated::ValidatedTarget;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+use tachometer_engine::Snapshot;
+use tachometer_engine::columns::{
+    Filter, LabelSums, RemovedSeries, SnapshotExt as _, SumOver, SumTracker,
+};
+use tachometer_engine::diagnostics::{self, Level, log_message};
+use tachometer_engine::runtime::EngineHandle;
+
+/// Follows what a target of deltas has received.
+pub(super) struct Handover {
+    account: Account,
+    filter: Filter,
+    /// The last push that is known not to be lost.
+    delivered: Option<Push>,
+    /// The push after that one, until the next is prepared.
+    pending: Option<Push>,
+    /// The number of payloads of the latest push that were lost.
+    lost_payload_count: usize,
+    /// Whether the target's removed series include some that it may have received.
+    may_repeat_removed: bool,
+    has_logged_standby: bool,
+}
+
+impl Handover {
+    /// Returns `None` unless `target` receives deltas.
+    pub(super) fn new(target: &ValidatedTarget, start: StartContext<'_>) -> Option<Handover> {
+        target.protocol.waits().then(|| Handover {
+            account: Account::new(start.ledger.clone(), start.pusher, target),
+            filter: target.filter(start.labels).unwrap_or_default(),
+            delivered: None,
+            pending: None,
+            lost_payload_count: 0,
+            may_repeat_removed: false,
+            has_logged_standby: false,
+        })
+    }
+
+    /// Counts the pending push as delivered, unless all of its payloads were lost.
+    fn settle(&mut self, payload_count: usize) {
+        if self.lost_payload_count < payload_count.max(1)
+            && let Some(push) = self.pending.take()
+        {
+            self.delivered = Some(push);
+            self.may_repeat_removed |= self.lost_payload_count > 0;
+        }
+    }
+}
+
+impl TargetState {
+    /// Whether the target sends nothing yet, because another pusher may be serving its destination.
+    pub(crate) fn is_standing_by(&self) -> bool {
+        self.handover.as_ref().is_some_and(|handover| !handover.account.has_claim())
+    }
+
+    /// Ends the standby if that is possible. Returns the position to [resume](Self::resume) from.
+    pub(crate) fn claim_destination(&mut self, is_push_due: bool) -> Option<Position> {
+        let handover = self.handover.as_mut().filter(|it| !it.account.has_claim())?;
+        let position = handover.account.claim(is_push_due);
+        if is_push_due
+            && !handover.account.has_claim()
+            && !std::mem::replace(&mut handover.has_logged_standby, true)
+        {
+            let message = format!(
+                "push target {:?} sends nothing until an older pusher stops, because that one sends \
+                 the same increases to the same destination",
+                self.target.name
+            );
+            log_message(Level::Warn, message);
+        }
+        position
+    }
+
+    /// Continues from the position of an earlier pusher. Returns the tracker that replaces the
+    /// target's, if any. It starts at that position, and the caller must advance it.
+    pub(crate) fn resume(
+        &mut self,
+        position: Position,
+        engine: &EngineHandle,
+    ) -> Option<Arc<SumTracker>> {
+        let Position { last_push, unsent, removed } = position;
+        self.max_removed = self.max_removed.max(removed.required_limit());
+        let tracker = last_push.and_then(|push| self.replay(push, engine));
+        for (index, payload) in unsent.into_iter().enumerate() {
+            for (part, reason) in self.spool.push(payload, Part { generation: 0, index }) {
+                self.handle_lost_payload(part, reason);
+            }
+        }
+        self.removed_series = removed;
+        tracker
+    }
+
+    /// Puts the sums and the protocol in the state that they would have after delivering `push`.
+    fn replay(&mut self, push: Push, engine: &EngineHandle) -> Option<Arc<SumTracker>> {
+        let handover = self.handover.as_mut()?;
+        // The snapshot may be from an earlier engine, whose generations were higher.
+        let mut snapshot = Arc::new(push.snapshot.before_first_generation());
+        let (filter, part) = (handover.filter.clone(), diagnostics::Part::Push);
+        let tracker = SumTracker::new(engine, snapshot.clone(), &SumOver::new(), filter, part);
+        if let Some(tracker) = &tracker {
+            let sums = self.sums.insert(LabelSums::with_tracker(tracker.clone()));
+            snapshot = sums.combine_state(&tracker.advance(snapshot));
+        }
+        let is_final = false;
+        let (snapshot, _) = self.preparer.prepare(&snapshot, &push.displacing, is_final);
+        handover.delivered = Some(push);
+
+        let snapshot = self.remove_buckets(snapshot);
+        let protocol = &mut *self.target.protocol;
+        let acknowledge = AssertUnwindSafe(|| {
+            let mut payloads = Vec::new();
+            protocol.prepare(&snapshot, &mut payloads);
+            for index in 0..payloads.len() {
+                protocol.acknowledged(Part { generation: 0, index }, &[]);
+            }
+        });
+        if catch_unwind(acknowledge).is_err() {
+            self.reporter.count_failure(FailureReason::Panic, PROTOCOL_PANICKED);
+        }
+        tracker
+    }
+
+    /// Records the outcome of the last push, all of whose payloads have left the spool.
+    pub(super) fn settle_last_push(&mut self) {
+        if let Some(handover) = &mut self.handover {
+            handover.settle(self.prepared_payload_count);
+        }
+    }
+
+    /// Records that `snapshot` and the `removed` series are about to be encoded.
+    pub(super) fn record_push(&mut self, snapshot: &Arc<Snapshot>, removed: &RemovedSeries) {
+        let Some(handover) = &mut self.handover else { return };
+        let displacing =
+            if self.has_withheld_series { removed.clone() } else { Default::default() };
+        handover.pending = Some(Push { snapshot: snapshot.clone(), displacing });
+        handover.lost_payload_count = 0;
+        handover.may_repeat_removed = false;
+    }
+
+    /// Records that the snapshot of the last push is about to be encoded again.
+    pub(super) fn record_repetition(&mut self) {
+        let Some(handover) = &mut self.handover else { return };
+        handover.settle(self.prepared_payload_count);
+        handover.lost_payload_count = 0;
+        handover.may_repeat_removed = true;
+    }
+
+    /// Records that a payload of the last push was lost.
+    pub(super) fn record_loss(&mut self) {
+        if let Some(handover) = &mut self.handover {
+            handover.lost_payload_count += 1;
+        }
+    }
+
+    /// Leaves the target's position in the ledger. `unsent` has the payloads that are only in
+    /// memory, and `removed` the series that were removed after the final snapshot.
+    pub(super) fn hand_over(&mut self, unsent: &[Entry], removed: RemovedSeries) {
+        let Some(mut handover) = self.handover.take().filter(|it| it.account.has_claim()) else {
+            return;
+        };
+        // A payload that is still queued counts as delivered, because the next pusher sends it.
+        handover.settle(self.prepared_payload_count);
+        let unsent = unsent.iter().filter(|entry| entry.part.is_some());
+        let unsent = unsent.map(|entry| (*entry.payload).clone()).collect();
+        if handover.may_repeat_removed {
+            self.removed_series = RemovedSeries::default();
+        }
+        self.removed_series.join(removed, self.max_removed);
+        let removed = std::mem::take(&mut self.removed_series);
+        handover.account.close(Position { last_push: handover.delivered, unsent, removed });
+    }
+}
