@@ -3,7 +3,7 @@
 use crate::conditions::Conditions;
 use crate::ending::Ending;
 use crate::limits::{
-    DEFAULT_HISTORY_BYTES, DEFAULT_HISTORY_DISK_BYTES, DEFAULT_HISTORY_TIERS, HISTORY_PATIENCE,
+    DEFAULT_HISTORY_BYTES, DEFAULT_HISTORY_DISK_BYTES, DEFAULT_HISTORY_TIERS, EXIT_TIMEOUT, HISTORY_PATIENCE,
     LOADING_GRACE, MAX_HISTORY_SPAN, MAX_HISTORY_TIERS, MIN_HISTORY_BYTES, MIN_HISTORY_DISK_BYTES,
     MIN_HISTORY_STEP,
 };
@@ -180,6 +180,8 @@ impl HistoryBuilder {
             let path = std::path::absolute(&path).unwrap_or(path);
             let settings = LogSettings { path, disk_bytes: self.disk_bytes, registry_id, queue };
             let _ = shared.log.set(LogThread::start(shared.owner.clone(), settings, directory)?);
+            let subscriber = Arc::downgrade(&shared);
+            handle.finish_at_exit(subscriber, EXIT_TIMEOUT);
             // The panic hook takes a snapshot, but with a manual clock only the application may
             // take snapshots.
             if !handle.is_manual() {

@@ -42,6 +42,8 @@ pub const HISTORY_PATIENCE: Duration = Duration::from_secs(60);
 /// The maximum number of damaged parts of a persisted history that are reported individually.
 pub const MAX_HISTORY_DAMAGE: usize = 1_000;
 
+/// How long the end of the process waits for the history to reach the disk.
+pub(crate) const EXIT_TIMEOUT: Duration = Duration::from_secs(5);
 /// The number of segments (files of the log) into which the disk space limit is divided.
 pub(crate) const SEGMENTS_PER_LOG: u64 = 32;
 /// The lower and upper bounds on the size at which a segment is closed. Regardless of these bounds,
