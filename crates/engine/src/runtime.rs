@@ -8,7 +8,8 @@ pub use crate::aggregate::handle::{EngineExt, EngineHandle};
 pub use crate::aggregate::heartbeat::{EngineStatus, LATE_INTERVALS};
 pub use crate::aggregate::periodic::is_periodic_snapshot;
 pub use crate::aggregate::self_metrics::{
-    declarations as self_monitoring_declarations, in_scope, register_self_metrics,
+    EXCHANGE_BUCKETS, WORK_BUCKETS, declarations as self_monitoring_declarations, in_scope,
+    register_self_metrics,
 };
 pub use crate::aggregate::subscribe::Subscriber;
 pub use crate::peaks::configure_peaks;

@@ -39,7 +39,8 @@ tachometer_engine::bundle! {
         /// Times that the engine's clock was earlier than the previous snapshot.
         clock_steps: Counter = "clock_steps_total";
         /// Time to append one snapshot to the history.
-        append: Histogram = "append_seconds", unit(Unit::Nanoseconds);
+        append: Histogram = "append_seconds", unit(Unit::Nanoseconds),
+            buckets(tachometer_engine::runtime::WORK_BUCKETS);
     }
 }
 

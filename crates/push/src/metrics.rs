@@ -50,7 +50,8 @@ tachometer_engine::bundle! {
         /// Unix time at which the target last accepted a payload, or 0 if it has accepted none.
         pub(super) last_success: Gauge = "last_success_timestamp_seconds", unit(Unit::Seconds);
         /// Duration of a push attempt, successful or not, including name resolution.
-        pub(super) duration: Histogram = "duration_seconds", unit(Unit::Nanoseconds);
+        pub(super) duration: Histogram = "duration_seconds", unit(Unit::Nanoseconds),
+            buckets(tachometer_engine::runtime::EXCHANGE_BUCKETS);
     }
 }
 

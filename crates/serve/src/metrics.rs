@@ -95,7 +95,8 @@ tachometer_engine::bundle! {
         /// Requests by path and status code.
         requests: EnumFamily<Counter, (PathLabel, Code)> = "requests_total";
         /// Time from a scrape request to the last byte of its response.
-        scrape: Histogram = "scrape_duration_seconds", unit(Unit::Nanoseconds);
+        scrape: Histogram = "scrape_duration_seconds", unit(Unit::Nanoseconds),
+            buckets(tachometer_engine::runtime::EXCHANGE_BUCKETS);
         /// Connections refused because of the connection limit.
         refused: Counter = "connections_refused_total";
         /// Connections closed because they reached a limit.

@@ -31,7 +31,8 @@ tachometer_engine::bundle! {
         /// Duration of a poll, from the request to the end of the response.
         duration: Family<Histogram, 1> = "poll_duration_seconds",
             unit(Unit::Nanoseconds), precision(Precision::One),
-            keys(["source"]), limit(MAX_SERIES), expire_after(SOURCE_SERIES_IDLE);
+            keys(["source"]), limit(MAX_SERIES), expire_after(SOURCE_SERIES_IDLE),
+            buckets(tachometer_engine::runtime::EXCHANGE_BUCKETS);
         /// Polls of a source.
         polls: Family<Counter, 1> = "polls_total", keys(["source"]), limit(MAX_SERIES), expire_after(SOURCE_SERIES_IDLE);
         /// Failed polls, by reason.

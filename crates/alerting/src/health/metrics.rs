@@ -36,7 +36,8 @@ tachometer_engine::bundle! {
     pub(super) struct CheckMetrics("tachometer_health_check_") {
         "Health checks":
         /// Duration of a health check.
-        pub duration: Histogram = "duration_seconds", unit(Unit::Nanoseconds);
+        pub duration: Histogram = "duration_seconds", unit(Unit::Nanoseconds),
+            buckets(tachometer_engine::runtime::EXCHANGE_BUCKETS);
         /// Health checks that timed out.
         pub timeouts: Counter = "timeouts_total";
         /// Health checks that panicked.

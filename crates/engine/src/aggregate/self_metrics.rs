@@ -13,8 +13,8 @@ use crate::limits::{STRAGGLER_SERIES, STRAGGLER_SERIES_IDLE};
 use crate::registry::{Registry, is_registered};
 use crate::time::clock;
 use crate::{
-    BundleField, Counter, EnumFamily, Error, Family, Gauge, Histogram, Kind, LabelEnum as _,
-    MetricBuilder, Snapshot, Straggler, Unit,
+    Buckets, BundleField, Counter, EnumFamily, Error, Family, Gauge, Histogram, Kind,
+    LabelEnum as _, MetricBuilder, Snapshot, Straggler, Unit,
 };
 use std::time::Duration;
 use tachometer_kernel::Statistic::{
@@ -27,6 +27,14 @@ use tachometer_support::sorted_map::SortedMap;
 
 /// A metric whose presence shows that self-monitoring is enabled.
 const SNAPSHOTS_METRIC: &str = "tachometer_generations_total";
+
+/// The exported bounds of tachometer's own histograms of work within the process.
+///
+/// Each bound is a series in the scrapes of every program, so there are few. The histograms keep
+/// their full precision in the process, in a fleet and as native histograms.
+pub const WORK_BUCKETS: Buckets = Buckets::Fixed(&[0.001, 0.01, 0.1]);
+/// Like [`WORK_BUCKETS`], for exchanges with other programs.
+pub const EXCHANGE_BUCKETS: Buckets = Buckets::Fixed(&[0.05, 0.5, 5.0]);
 
 crate::bundle! {
     /// Metrics that the engine records about itself.
@@ -73,9 +81,9 @@ crate::bundle! {
         /// Problems that degrade monitoring: data is dropped, or rules cannot be evaluated. `/health` describes them.
         degradations: EnumFamily<Gauge, Part> = "degradations";
         /// Time that a snapshot waited for threads to finish their updates.
-        cut_wait: Histogram = "cut_wait_seconds", unit(Unit::Nanoseconds);
+        cut_wait: Histogram = "cut_wait_seconds", unit(Unit::Nanoseconds), buckets(WORK_BUCKETS);
         /// Time to take, merge and publish one snapshot.
-        snapshot_duration: Histogram = "generation_seconds", unit(Unit::Nanoseconds);
+        snapshot_duration: Histogram = "generation_seconds", unit(Unit::Nanoseconds), buckets(WORK_BUCKETS);
         /// Allocated shards, which is the peak number of concurrent recording threads.
         shards: Gauge = "shards";
         /// Shards currently owned by a thread.

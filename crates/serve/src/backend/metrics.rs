@@ -25,7 +25,8 @@ tachometer_engine::bundle! {
         /// Calls to the query backend by outcome.
         calls: EnumFamily<Counter, Outcome> = "calls_total";
         /// Time from a call to the query backend to the end of its response.
-        duration: Histogram = "call_duration_seconds", unit(Unit::Nanoseconds);
+        duration: Histogram = "call_duration_seconds", unit(Unit::Nanoseconds),
+            buckets(tachometer_engine::runtime::EXCHANGE_BUCKETS);
     }
 }
 

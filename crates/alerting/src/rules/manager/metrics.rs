@@ -24,7 +24,8 @@ tachometer_engine::bundle! {
         /// Failed rule evaluations; see /api/v1/rules for the errors.
         failures: Counter = "evaluation_failures_total";
         /// Time to evaluate all due rules and notify their observers.
-        duration: Histogram = "evaluation_duration_seconds", unit(Unit::Nanoseconds);
+        duration: Histogram = "evaluation_duration_seconds", unit(Unit::Nanoseconds),
+            buckets(tachometer_engine::runtime::WORK_BUCKETS);
         /// Snapshots for which rules were not evaluated because the previous evaluation took too
         /// long.
         pub(super) skipped: Counter = "skipped_generations_total";
