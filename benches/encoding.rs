@@ -78,8 +78,8 @@ fn encoders() -> Vec<(&'static str, Encode)> {
     use RemoteWriteVersion::{V1, V2};
     vec![
         ("Prometheus text", stateless(TextEncoder::new())),
-        ("OpenMetrics", stateless(OpenMetricsEncoder::new())),
-        ("OpenMetrics without _created", stateless(OpenMetricsEncoder::new().created(false))),
+        ("OpenMetrics", stateless(OpenMetricsEncoder::new().created(true))),
+        ("OpenMetrics without _created", stateless(OpenMetricsEncoder::new())),
         ("protobuf", stateless(ProtobufEncoder::new())),
         ("remote write V1", remote_write(V1)),
         ("remote write V1 with snappy", remote_write_with_snappy(V1)),

@@ -227,7 +227,7 @@ fn create_histogram_families(buckets: Buckets) -> (Registry, Update) {
 fn scrape_in_format(series: (Registry, Update), format: Format) -> Scrape {
     match format {
         // Omit `_created`, as the other crates do.
-        Format::OpenMetrics => scrape(series, OpenMetricsEncoder::new().created(false)),
+        Format::OpenMetrics => scrape(series, OpenMetricsEncoder::new()),
         Format::Protobuf => scrape(series, ProtobufEncoder::new()),
         Format::Otlp => scrape(series, OtlpEncoder::protobuf()),
     }

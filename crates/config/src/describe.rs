@@ -185,8 +185,8 @@ impl SharedConfig {
             ));
         }
 
-        if !formats.created {
-            lines.push("formats: OpenMetrics without `_created` lines".to_owned());
+        if formats.created {
+            lines.push("formats: OpenMetrics with `_created` lines".to_owned());
         }
         if let Some(latency) = self.expected_latency {
             lines.push(format!("rules: Raft clients expect a response within {latency}"));

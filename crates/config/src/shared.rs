@@ -271,7 +271,7 @@ settings! {
         /// Whether OpenMetrics output includes `_created` lines, which give the start time of each
         /// counter and histogram. Prometheus stores each as a separate series, unless it runs with
         /// `--enable-feature=created-timestamp-zero-ingestion`.
-        pub created: bool = true,
+        pub created: bool = false,
     }
 }
 
@@ -291,12 +291,12 @@ impl FormatsConfig {
     /// ```
     /// use tachometer::config::FormatsConfig;
     /// use tachometer::{Encoder, Engine, OpenMetricsEncoder, Registry};
-    /// FormatsConfig { created: false }.apply();
+    /// FormatsConfig { created: true }.apply();
     /// let registry = Registry::new();
     /// registry.counter("requests_total", "Requests.")?;
     /// let engine = Engine::builder().registry(&registry).start()?;
     /// let response = OpenMetricsEncoder::new().to_vec(&engine.refresh());
-    /// assert!(!String::from_utf8_lossy(&response).contains("_created"));
+    /// assert!(String::from_utf8_lossy(&response).contains("_created"));
     /// # Ok::<(), tachometer::Error>(())
     /// ```
     pub fn apply(&self) {

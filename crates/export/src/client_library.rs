@@ -5,7 +5,7 @@ use crate::number::canonical_bound;
 /// Another library, whose scrapes tachometer's can resemble, so that replacing it changes no
 /// series.
 ///
-/// Before version 3, Prometheus stores the labels `le` and `quantile` as they are written, so
+/// Prometheus 2 and VictoriaMetrics store the labels `le` and `quantile` as they are written, so
 /// `le="1"` and `le="1.0"` are different series.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -13,10 +13,14 @@ pub enum ClientLibrary {
     /// The crates `prometheus` and `metrics-exporter-prometheus`. They serve the text format, and
     /// write bounds as `1`, `0.00001` and `1000000`.
     Prometheus,
-    /// The crate `prometheus-client`. It serves OpenMetrics without `_created` lines, and writes
-    /// bounds as `1.0`, `0.00001` and `1000000.0`. Requires the `http` feature.
+    /// The crate `prometheus-client` with `encoding::text`, and vise. They serve OpenMetrics without
+    /// `_created` lines, and write bounds as `1.0`, `0.00001` and `1000000.0`. Requires the `http`
+    /// feature.
     #[cfg(feature = "dtoa")]
     PrometheusClient,
+    /// The crate `prometheus-client` with `encoding::prometheus_text`, which it has from 0.26. It
+    /// serves the text format, and writes bounds as Go does: `1`, `1e-05` and `1e+06`.
+    PrometheusClientText,
 }
 
 impl ClientLibrary {
@@ -25,7 +29,7 @@ impl ClientLibrary {
     #[inline]
     pub(crate) fn has_lenient_openmetrics(self) -> bool {
         match self {
-            ClientLibrary::Prometheus => false,
+            ClientLibrary::Prometheus | ClientLibrary::PrometheusClientText => false,
             #[cfg(feature = "dtoa")]
             ClientLibrary::PrometheusClient => true,
         }
@@ -39,6 +43,11 @@ pub(crate) fn format_bound(bound: f64, library: Option<ClientLibrary>) -> String
     };
     match library {
         ClientLibrary::Prometheus => bound.to_string(),
+        ClientLibrary::PrometheusClientText => {
+            // Adding zero turns a negative zero into a positive one.
+            let canonical = canonical_bound(bound + 0.0);
+            canonical.strip_suffix(".0").unwrap_or(&canonical).to_owned()
+        }
         // Its digits often differ from the standard library's in the last place.
         #[cfg(feature = "dtoa")]
         ClientLibrary::PrometheusClient => dtoa::Buffer::new().format(bound).to_owned(),

@@ -32,9 +32,7 @@ use tachometer_support::sort;
 /// - [Info metrics](tachometer_engine::Registry::info) and
 ///   [state sets](tachometer_engine::StateSet) use their own OpenMetrics types. Up-down counters
 ///   are gauges.
-/// - Counters, histograms and summaries have a `_created` line with their start time,
-///   [`SeriesView::created`](tachometer_engine::SeriesView::created), unless they may have begun
-///   with an earlier total, as a polled series does. See [`OpenMetricsEncoder::created`].
+/// - Start times are omitted, unless [`OpenMetricsEncoder::created`] asks for them.
 /// - Each bucket includes the latest [exemplar](tachometer_engine::Exemplar) within its bounds,
 ///   with `trace_id` and `span_id`.
 /// - A type reserves further names: a counter `x_total` reserves `x` and `x_created`, for example.
@@ -53,8 +51,7 @@ use tachometer_support::sort;
 /// let body = OpenMetricsEncoder::new().to_vec(&engine.refresh());
 /// assert_eq!(
 ///     String::from_utf8_lossy(&body),
-///     "# TYPE requests counter\n# HELP requests Requests.\nrequests_total 3\n\
-///      requests_created 1700000000\n# EOF\n"
+///     "# TYPE requests counter\n# HELP requests Requests.\nrequests_total 3\n# EOF\n"
 /// );
 /// # Ok::<(), tachometer::Error>(())
 /// ```
@@ -76,7 +73,7 @@ pub struct OpenMetricsEncoder {
 
 /// Whether new encoders write `_created` lines. Accesses are `Relaxed` because the flag publishes
 /// no other data.
-static CREATED_BY_DEFAULT: AtomicBool = AtomicBool::new(true);
+static CREATED_BY_DEFAULT: AtomicBool = AtomicBool::new(false);
 
 /// Sets whether the OpenMetrics encoders that this process creates afterwards write `_created`
 /// lines.
@@ -111,7 +108,9 @@ impl OpenMetricsEncoder {
         }
     }
 
-    /// Sets whether counters, histograms and summaries have a `_created` line. They do by default.
+    /// Sets whether counters, histograms and summaries have a `_created` line with their start time,
+    /// [`SeriesView::created`](tachometer_engine::SeriesView::created). By default they do not. A
+    /// series that may have begun with an earlier total, such as a polled one, never has the line.
     ///
     /// Prometheus uses these lines as start times if it runs with
     /// `--enable-feature=created-timestamp-zero-ingestion`. Otherwise, it stores each one as a
@@ -125,9 +124,9 @@ impl OpenMetricsEncoder {
 
     /// Writes bounds and quantiles as `library` does, and no `_created` lines.
     ///
-    /// Like `prometheus-client` itself, an encoder that resembles it keeps the type of a metric
-    /// with negative bounds or values, and of a metric `x` beside a metric `x_created`. Prometheus
-    /// accepts such output, but a strict parser does not.
+    /// Like `prometheus-client` and vise, an encoder that resembles them keeps the type of a counter
+    /// without `_total`, of a metric with negative bounds or values, and of a metric `x` beside a
+    /// metric `x_created`. Prometheus accepts such output, but a strict parser does not.
     #[inline]
     pub fn resemble(mut self, library: ClientLibrary) -> Self {
         self.library = Some(library);
@@ -171,8 +170,7 @@ impl Resumable for OpenMetricsEncoder {
 }
 
 impl OpenMetricsEncoder {
-    /// Whether a metric loses its type if its values are invalid or its name with `_created` is
-    /// taken.
+    /// Whether a metric loses its type if OpenMetrics forbids its name or its values.
     #[inline]
     fn is_strict(&self) -> bool {
         self.writes_created || !self.library.is_some_and(ClientLibrary::has_lenient_openmetrics)
@@ -260,7 +258,7 @@ impl Renderer<'_, '_> {
     ) -> io::Result<()> {
         let Definition { kind, unit, .. } = *family.definition;
         let suffix = match header.kind {
-            "counter" => "_total",
+            "counter" if header.name != family.definition.name => "_total",
             "info" => "_info",
             _ => "",
         };

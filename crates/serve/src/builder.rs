@@ -77,11 +77,11 @@ impl ListenerBuilder {
     }
 
     /// Sets whether OpenMetrics responses include `_created` lines, which give the start time of a
-    /// counter or histogram. They are included by default.
+    /// counter or histogram. They are omitted by default.
     ///
     /// Prometheus 2 and 3 store each of these lines as a separate series unless started with
-    /// `--enable-feature=created-timestamp-zero-ingestion`. Turn them off if your server does not
-    /// use that flag.
+    /// `--enable-feature=created-timestamp-zero-ingestion`. Turn them on only if your server
+    /// uses that flag.
     pub fn created(mut self, enabled: bool) -> Self {
         let result = self.config.formats.set_created(enabled);
         self.keep_first_error(result)

@@ -8,7 +8,8 @@ use test_support::manual_engine;
 
 /// Takes a snapshot, and returns the metrics that have a start time, other than tachometer's own.
 fn started(engine: &Engine) -> Vec<String> {
-    let text = String::from_utf8(OpenMetricsEncoder::new().to_vec(&engine.refresh())).unwrap();
+    let text = String::from_utf8(OpenMetricsEncoder::new().created(true).to_vec(&engine.refresh()))
+        .unwrap();
     let names = text.lines().filter_map(|line| Some(line.split_once("_created")?.0));
     names.filter(|name| !name.starts_with("tachometer_")).map(str::to_owned).collect()
 }

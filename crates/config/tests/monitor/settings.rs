@@ -139,9 +139,9 @@ fn rules_in_code_are_rejected_without_a_history() {
 
 #[test]
 fn config_check_describes_the_process_wide_sections() {
-    let text = "budget.memory = '64MiB'\nqueries.max_samples = 1234\nformats.created = false";
+    let text = "budget.memory = '64MiB'\nqueries.max_samples = 1234\nformats.created = true";
     let (_, description) = Config::check_file(config_file("described", text)).unwrap();
-    for part in ["budget: at most 67108864 bytes", " 1234 samples", "without `_created`"] {
+    for part in ["budget: at most 67108864 bytes", " 1234 samples", "with `_created`"] {
         assert!(description.contains(part), "{description}");
     }
 }
@@ -151,7 +151,7 @@ fn config_check_describes_the_process_wide_sections() {
 fn loading_only_a_config_reports_the_sections_that_it_discards() {
     // `isolated_stderr` runs the closure in a child process, and returns `None` in that child.
     let Some(log) = isolated_stderr(|| {
-        let file = config_file("discarded", "formats.created = false");
+        let file = config_file("discarded", "formats.created = true");
         Config::parse(tachometer::config::EXAMPLE).unwrap();
         Config::load_all(Some(&file)).unwrap();
         Config::parse("queries.max_samples = 1234").unwrap();

@@ -212,7 +212,7 @@ fn an_unknown_label_in_a_full_family_allocates_little() {
 #[test]
 fn a_warm_encoder_does_not_allocate() {
     assert_warm_encoder_does_not_allocate(&mut TextEncoder::new());
-    assert_warm_encoder_does_not_allocate(&mut OpenMetricsEncoder::new());
+    assert_warm_encoder_does_not_allocate(&mut OpenMetricsEncoder::new().created(true));
     assert_warm_encoder_does_not_allocate(&mut ProtobufEncoder::new());
 }
 

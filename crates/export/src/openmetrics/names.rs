@@ -5,7 +5,8 @@
 //! A counter `x_total` also reserves `x` and `x_created`, for example. Samples keep the names that
 //! they have in the other formats, so a conflict cannot be solved by renaming. If another family
 //! needs a reserved name, the counter is instead written as `unknown`, without a `_created` line. A
-//! counter whose name does not end in `_total` is also written as `unknown`.
+//! counter whose name does not end in `_total` is also written as `unknown`. Output that need not
+//! be strict declares both as counters under their full names.
 
 use crate::rejected;
 use crate::summaries::{Role, Summaries};
@@ -105,14 +106,14 @@ pub(super) struct Headers {
 
 impl Headers {
     /// Chooses the headers for `layout`. `invalid_families` lists, in ascending order, the families
-    /// whose values are invalid for their type. `reserves_created` says whether a type needs the
-    /// name of its `_created` lines.
+    /// whose values are invalid for their type. `is_strict` says whether a type needs the name of
+    /// its `_created` lines, and a counter the suffix `_total`.
     #[inline]
     pub(super) fn choose(
         layout: &Layout,
         summaries: &Summaries,
         invalid_families: &[usize],
-        reserves_created: bool,
+        is_strict: bool,
     ) -> Headers {
         let definition = |index: usize| &*layout.families[index].definition;
         let mut used_names = HashSet::new();
@@ -125,7 +126,7 @@ impl Headers {
         // Returns `candidate` if the values are valid and its names are free, or else `unknown`.
         let mut choose = |candidate: Header, name: &str, is_valid: bool| {
             let is_typed =
-                is_valid && candidate.try_reserve_names(name, reserves_created, &mut used_names);
+                is_valid && candidate.try_reserve_names(name, is_strict, &mut used_names);
             if is_typed { candidate } else { Header::new(name, UNKNOWN) }
         };
         let rejected = Header::new(rejected::FAMILY, "counter");
@@ -164,7 +165,11 @@ impl Headers {
                     .iter()
                     .any(|suffix| totals_beside(layout, name, suffix).is_some());
             let is_valid = invalid_families.binary_search(&index).is_err() && !shares_names;
-            families[index] = Some(choose(candidate, name, is_valid));
+            let mut header = choose(candidate, name, is_valid);
+            if !is_strict && header.kind == UNKNOWN && is_counter(definition(index).kind) {
+                header.kind = "counter";
+            }
+            families[index] = Some(header);
         }
         Headers { families, rejected }
     }

@@ -127,7 +127,7 @@ fn openmetrics_uses_the_unknown_type_for_forbidden_values() {
     let engine = manual_engine(&registry);
     let size = registry.metric("size", "").float_histogram(&[1.0]).unwrap();
     let wait = registry.summary("wait", "", SummarySettings::new().quantiles(&[0.0])).unwrap();
-    let mut encoder = OpenMetricsEncoder::new();
+    let mut encoder = OpenMetricsEncoder::new().created(true);
     let mut record = |value: f64| {
         size.record(value);
         wait.record(value);
@@ -175,7 +175,9 @@ fn a_summary_without_a_count_is_exported_as_gauges() {
     let families = protobuf::families(&ProtobufEncoder::new().to_vec(&subset)).unwrap();
     let gauges = families.iter().map(|family| (family.name.as_str(), family.metrics[0].gauge));
     assert_eq!(Vec::from_iter(gauges), [("wait", Some(2.0)), ("wait_sum", Some(2.0))]);
-    for body in [text(OtlpEncoder::json(), &subset), text(OpenMetricsEncoder::new(), &subset)] {
+    for body in
+        [text(OtlpEncoder::json(), &subset), text(OpenMetricsEncoder::new().created(true), &subset)]
+    {
         assert!(!body.contains("summary") && body.matches("gauge").count() == 2, "{body}");
     }
 }
@@ -246,7 +248,7 @@ fn quantile_labels_are_canonical_in_openmetrics_and_remote_write() {
     let snapshot = manual_engine(&registry).refresh();
     let expected = ["0.0", "1e-05", "0.5", "1.0", "1"];
 
-    let scraped = text(OpenMetricsEncoder::new(), &snapshot);
+    let scraped = text(OpenMetricsEncoder::new().created(true), &snapshot);
     let labels = scraped.split("quantile=\"").skip(1).filter_map(|rest| rest.split('"').next());
     assert_eq!(Vec::from_iter(labels), expected);
 

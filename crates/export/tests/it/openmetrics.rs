@@ -22,7 +22,7 @@ labels! {
 }
 
 fn render_openmetrics(engine: &Engine) -> String {
-    String::from_utf8(OpenMetricsEncoder::new().to_vec(&engine.refresh())).unwrap()
+    String::from_utf8(OpenMetricsEncoder::new().created(true).to_vec(&engine.refresh())).unwrap()
 }
 
 #[test]
@@ -82,13 +82,13 @@ h{h="odd \"one\"\\"} 0
 # EOF
 "##;
     assert_eq!(render_openmetrics(&engine), expected);
-    // Without the optional `_created` lines.
-    let actual = OpenMetricsEncoder::new().created(false).to_vec(&engine.refresh());
+    // By default, there are no `_created` lines.
+    let actual = OpenMetricsEncoder::new().to_vec(&engine.refresh());
     let expected_without_created: String =
         expected.split_inclusive('\n').filter(|line| !line.contains("_created")).collect();
     assert_eq!(String::from_utf8(actual).unwrap(), expected_without_created);
     // Streaming gives the same output, both before and after the encoder has filled its cache.
-    let mut encoder = OpenMetricsEncoder::new();
+    let mut encoder = OpenMetricsEncoder::new().created(true);
     let (mut buffer, mut out) = (Vec::new(), Vec::new());
     for _ in 0..2 {
         out.clear();
@@ -207,7 +207,7 @@ fn the_strict_parser_reads_every_number() {
     let engine = manual_engine(&registry);
     engine.refresh();
     let now = engine.refresh();
-    let body = OpenMetricsEncoder::new().to_vec(&now);
+    let body = OpenMetricsEncoder::new().created(true).to_vec(&now);
     let parsed = parse(&body);
     for series in now.series() {
         check_series(&parsed, &series, &String::from_utf8_lossy(&body));

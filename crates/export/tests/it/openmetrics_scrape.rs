@@ -60,7 +60,8 @@ fn prometheus_stores_values_and_exemplars() {
     }
     let engine = Arc::new(Engine::builder().registry(&registry).start().unwrap());
     let scraped = engine.clone();
-    let scrape_target = ScrapeTarget::start(OpenMetricsEncoder::new(), move || scraped.refresh());
+    let scrape_target =
+        ScrapeTarget::start(OpenMetricsEncoder::new().created(true), move || scraped.refresh());
     let prometheus = Prometheus::scraping(scrape_target.address);
     prometheus.wait_for("up", 1.0);
     prometheus.wait_for("requests_total", 42.0);

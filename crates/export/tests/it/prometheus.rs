@@ -166,8 +166,8 @@ fn prometheus_authenticates_and_accepts_compressed_responses() {
                     params: {'name[]': [raft_commits_total, raft_load_ratio], refresh: ['0']}";
     let prometheus = Prometheus::scraping_with(listener.local_addr(), settings);
     prometheus.wait_for("raft_commits_total", 12.0);
-    // The gauge, the counter and the counter's `_created` line.
-    prometheus.wait_for("scrape_samples_scraped", 3.0);
+    // The gauge and the counter.
+    prometheus.wait_for("scrape_samples_scraped", 2.0);
     let wrong_token = ", authorization: {credentials: token}";
     let prometheus = Prometheus::scraping_with(listener.local_addr(), wrong_token);
     prometheus.wait_for("up", 0.0);

@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use tachometer::serve::Responder;
 use tachometer::source::{self, PageFormat, PollSettings, Samples, Sources};
 use tachometer::{
     Buckets, Definition, Encoder, Engine, Kind, ManualClock, OpenMetricsEncoder, OtlpEncoder,
@@ -58,7 +57,7 @@ fn started_in_otlp(temporality: Temporality, snapshot: &Snapshot) -> Vec<String>
 /// time.
 #[track_caller]
 fn assert_started(snapshot: &Snapshot, expected: &[&str]) {
-    let text = String::from_utf8(OpenMetricsEncoder::new().to_vec(snapshot)).unwrap();
+    let text = String::from_utf8(OpenMetricsEncoder::new().created(true).to_vec(snapshot)).unwrap();
     let lines = text.lines().filter(|line| line.contains("_created")).map(str::to_owned);
 
     let families = protobuf::families(&ProtobufEncoder::new().to_vec(snapshot)).unwrap();
@@ -188,7 +187,7 @@ fn started_with_worst(step: impl Fn(&Engine, u64)) -> BTreeSet<String> {
     let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
     let builder = Engine::builder().registry(&Registry::new()).manual(&clock);
     let engine = builder.export_worst(Worst::new("group", 1).by("lag")).start().unwrap();
-    let responder = Responder::new(&engine).unwrap();
+    let responder = tachometer::Listener::builder().created(true).responder(&engine).unwrap();
     let (mut started, mut text) = (BTreeSet::new(), String::new());
     for number in 1..=8 {
         clock.advance(Duration::from_secs(15));

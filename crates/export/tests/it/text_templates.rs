@@ -17,7 +17,7 @@ fn assert_reuse_changes_nothing(padding: usize, rounds: u64) {
     }
     let _summary = registry.summary("wait", "Help.", SummarySettings::new()).unwrap();
     let formats: [fn() -> Box<dyn Encoder>; 2] =
-        [|| Box::new(TextEncoder::new()), || Box::new(OpenMetricsEncoder::new())];
+        [|| Box::new(TextEncoder::new()), || Box::new(OpenMetricsEncoder::new().created(true))];
     let mut reused = formats.map(|new| new());
     let mut random = Random::new(1);
     for round in 0..rounds {

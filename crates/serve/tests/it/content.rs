@@ -248,14 +248,14 @@ fn the_format_with_the_largest_weight_is_chosen() {
 }
 
 #[test]
-fn created_lines_can_be_disabled() {
+fn created_lines_are_written_only_on_request() {
     let mut fixture = fixture();
     let accept = "Accept: application/openmetrics-text;version=1.0.0\r\n";
     let scrape = |fixture: &Fixture| String::from_utf8(fixture.get("/metrics", accept).1).unwrap();
-    let with_created = scrape(&fixture);
-    let builder = Listener::builder().created(false);
-    fixture.listener = builder.bind(&fixture.engine, "127.0.0.1:0").unwrap();
     let without_created: Vec<String> = scrape(&fixture).lines().map(str::to_owned).collect();
+    let builder = Listener::builder().created(true);
+    fixture.listener = builder.bind(&fixture.engine, "127.0.0.1:0").unwrap();
+    let with_created = scrape(&fixture);
     assert!(with_created.lines().filter(|line| !line.contains("_created")).eq(&without_created));
     assert_eq!(
         with_created.lines().count(),

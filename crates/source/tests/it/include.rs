@@ -206,7 +206,9 @@ fn a_series_that_earlier_readings_lacked_has_no_start_time() {
             *text.lock().unwrap() = reading;
             engine.refresh();
         }
-        let body = String::from_utf8(OpenMetricsEncoder::new().to_vec(&engine.snapshot())).unwrap();
+        let body =
+            String::from_utf8(OpenMetricsEncoder::new().created(true).to_vec(&engine.snapshot()))
+                .unwrap();
         assert!(body.contains("jobs_total 1") && !body.contains("_created"), "{body}");
     }
 }

@@ -166,3 +166,39 @@ fn a_name_that_ends_in_created_changes_no_type() {
     let listener = Listener::builder().resemble(ClientLibrary::PrometheusClient);
     assert_same_series(&old, &listener.bind(&engine, "127.0.0.1:0").unwrap());
 }
+
+#[test]
+fn the_text_format_of_prometheus_client_keeps_its_series() {
+    use prometheus_client_0_26::metrics::{counter::Counter, histogram::Histogram};
+
+    let bounds =
+        [-1e7, -1.0, 0.0, 1.5e-7, 1e-5, 1e-4, 0.1 + 0.2, 1.0, 999_999.0, 1e6, 1048576.0, 2.5e22];
+    let mut original = prometheus_client_0_26::registry::Registry::default();
+    original.register("streams", "A counter", Counter::<u64>::default());
+    original.register("score", "A histogram", Histogram::new(bounds));
+    let mut old = String::new();
+    prometheus_client_0_26::encoding::prometheus_text::encode(&mut old, &original).unwrap();
+
+    let registry = Registry::new();
+    registry.counter("streams_total", "A counter.").unwrap();
+    registry.metric("score", "A histogram.").float_histogram(&bounds).unwrap();
+    let engine = Engine::builder().registry(&registry).own_metrics(false).start().unwrap();
+    let listener = Listener::builder().resemble(ClientLibrary::PrometheusClientText);
+    assert_same_series(&old, &listener.bind(&engine, "127.0.0.1:0").unwrap());
+}
+
+/// Each of these samples is a series that the user's Prometheus stores for every process.
+#[test]
+fn a_port_gains_few_samples_about_tachometer_itself() {
+    let engine = Engine::builder().registry(&Registry::new()).start().unwrap();
+    let listener = Listener::bind(&engine, "127.0.0.1:0").unwrap();
+    let mut client = Client::connect(listener.local_addr());
+    for accept in ["*/*", "application/openmetrics-text;version=1.0.0"] {
+        engine.refresh();
+        client
+            .send(format!("GET /metrics HTTP/1.1\r\nHost: localhost\r\nAccept: {accept}\r\n\r\n"));
+        let page = client.read_response().body;
+        let samples = page.lines().filter(|line| line.starts_with("tachometer_")).count();
+        assert!((40..=52).contains(&samples), "{samples} samples:\n{page}");
+    }
+}

@@ -64,7 +64,7 @@ fn configuration_is_reloaded_until_sigterm() {
     wait_for_number(&fleet, "count(fleet_target_up)", 2.0);
 
     // A process-wide section is not reloaded.
-    write("[formats]\ncreated = false\n");
+    write("[formats]\ncreated = true\n");
     process.wait_for_line("only after a restart");
 
     // Stop one of the command line's targets.

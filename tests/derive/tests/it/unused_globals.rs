@@ -264,8 +264,10 @@ fn the_first_use_continues_the_series() {
         let engine = manual_engine_with_clock(Registry::global(), &clock);
         let start_times = || {
             clock.advance(Duration::from_secs(1));
-            let text =
-                String::from_utf8(OpenMetricsEncoder::new().to_vec(&engine.refresh())).unwrap();
+            let text = String::from_utf8(
+                OpenMetricsEncoder::new().created(true).to_vec(&engine.refresh()),
+            )
+            .unwrap();
             let lines = text.lines().filter(|line| line.starts_with("pool_opened_created"));
             Vec::from_iter(lines.map(str::to_owned))
         };

@@ -29,7 +29,7 @@ pub(super) type NamedFormat = (&'static str, Box<dyn Format>);
 pub(super) fn stateless() -> Vec<NamedFormat> {
     vec![
         ("text", boxed(TextEncoder::new())),
-        ("openmetrics", boxed(OpenMetricsEncoder::new())),
+        ("openmetrics", boxed(OpenMetricsEncoder::new().created(true))),
         ("protobuf", Box::new(ProtobufEncoder::new())),
         ("graphite", boxed(GraphiteEncoder::new())),
         ("influx", boxed(InfluxEncoder::new().with_buckets(true))),

@@ -65,7 +65,7 @@ fn a_large_scrape_has_the_bytes_of_its_encoder() {
 
 #[test]
 fn a_large_scrape_can_be_filtered_and_summed() {
-    let builder = || Listener::builder().sum_over("part", ["sizes"]).created(false);
+    let builder = || Listener::builder().sum_over("part", ["sizes"]);
     let fixture = Fixture::from_builder(builder(), false);
     register_long_text(&fixture.registry, 2 * STREAMED);
     let responder = builder().responder(&fixture.engine).unwrap();
