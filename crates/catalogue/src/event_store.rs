@@ -20,9 +20,11 @@
 //! none. Durations are recorded in nanoseconds and exported in seconds.
 //!
 //! Some of AllSource's counter names do not end in `_total`. OpenMetrics requires that suffix for a
-//! counter, so in that format these metrics have the type `unknown`.
+//! counter, so in that format these metrics have the type `unknown`. Prometheus's OTLP receiver adds
+//! the suffix, and the Grafana panels read either name.
 //!
 //! Set the `endpoint` label to a route template such as `/api/v1/events/{id}`, never to a raw path.
+//! The alerts also find it as `exported_endpoint`, where a Kubernetes ServiceMonitor moves it.
 //!
 //! Each route pages by itself if too many of its requests fail, are late or hang. An *ingest* is a
 //! `POST` to a route that ends in `/events` or `/events/batch`, and is late after one second. No
@@ -107,12 +109,18 @@ const PROJECTION_BACKLOG: &str = "min_over_time(allsource_log_position[1m]) \
 /// clients.
 fn ingestion_failures() -> String {
     let errors = "rate(allsource_ingestion_errors_total[1m])";
+    let refused = INGESTS
+        .map(|ingests| {
+            format!("rate(allsource_http_requests_total{{status=~\"4..\", {ingests}}}[1m])")
+        })
+        .join(" or ");
+    // Under a ServiceMonitor, `errors` has the target's `endpoint`, which the sum has lost.
     format!(
         "{errors} unless {errors} < {TRICKLE_SHARE} * rate(allsource_events_ingested_total[1m]) \
          unless {MISTAKEN_SHARE} * {errors} < sum without (subject, result) \
          (rate(allsource_schema_validations_total{{result=\"invalid\"}}[1m])) \
-         unless {MISTAKEN_SHARE} * {errors} < sum without (method, endpoint, status) \
-         (rate(allsource_http_requests_total{{status=~\"4..\", {INGESTS}}}[1m]))"
+         unless ignoring (endpoint) {MISTAKEN_SHARE} * {errors} < ignoring (endpoint) \
+         sum without (method, endpoint, exported_endpoint, status) ({refused})"
     )
 }
 
@@ -347,8 +355,9 @@ bundle! {
                    "Failed HTTP requests",
                    "What fraction of requests fails?",
                    PanelUnit::Ratio,
-                   "sum without (status) (rate(allsource_http_requests_total{status=~\"5..|error|panicked\"}[$window])) \
-                    / sum without (status) (rate(allsource_http_requests_total[$window]))",
+                   "label_replace(sum without (status) (rate(allsource_http_requests_total{status=~\"5..|error|panicked\"}[$window])) \
+                    / sum without (status) (rate(allsource_http_requests_total[$window])), \
+                    \"endpoint\", \"$1\", \"exported_endpoint\", \"(.+)\")",
                    "{{method}} {{endpoint}}",
                );
         /// Time from an HTTP request to its response, by method and route.

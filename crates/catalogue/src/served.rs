@@ -11,7 +11,7 @@ use crate::thresholds::FAILED_SHARE;
 use std::time::Duration;
 use tachometer_engine::declare::{Alert, Series, Severity};
 
-pub use crate::raft::clients::{LATE_REQUESTS, groups_and_canaries, portable_late_requests};
+pub use crate::raft::clients::{LATE_REQUESTS, groups_and_canaries, portable_late_rules};
 pub use crate::raft::counts::{PROMOTED_REPLICAS, raft_group_bundles, unserved_groups};
 
 /// A service pages if over this share of the requests of the last 15 s suffer. The one-minute share
@@ -40,8 +40,8 @@ const WARNING_HOLD: Duration = Duration::from_secs(90);
 
 /// The series in which a service counts its requests. Each field but `outcome` is PromQL.
 ///
-/// A selector of counters may have the form `a or b`. Then `b` is used for the operations of a node
-/// that lacks `a`.
+/// A selector of counters may have the form `a or b or c`. Each part is then used for the operations
+/// of a node that lacks the parts before it.
 #[derive(Clone, Debug)]
 pub struct RequestSeries {
     /// The names of the labels that say how a request ended.
@@ -92,12 +92,10 @@ pub(crate) enum Hanging {
 
 impl RequestSeries {
     fn increase(&self, counters: &str, window: &str) -> String {
-        match counters.split_once(" or ") {
-            Some((preferred, fallback)) => format!(
-                "(increase({preferred}[{window}]) or ignoring ({}) increase({fallback}[{window}]))",
-                self.outcome
-            ),
-            None => format!("increase({counters}[{window}])"),
+        let increases = counters.split(" or ").map(|one| format!("increase({one}[{window}])"));
+        match &Vec::from_iter(increases)[..] {
+            [only] => only.clone(),
+            several => format!("({})", several.join(&format!(" or ignoring ({}) ", self.outcome))),
         }
     }
 

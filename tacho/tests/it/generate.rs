@@ -6,6 +6,8 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
+use tachometer::rules::{Group, Rule, RuleFile};
+
 /// Runs `tacho generate` with the output directory `out`. Returns whether it succeeded, and its
 /// standard output and error together.
 fn generate(line: &str, out: &Path) -> (bool, String) {
@@ -107,6 +109,69 @@ fn the_name_raft_selects_all_raft_rules() {
     }
     assert!(rules.contains("alert: CanaryUnserved\n"), "{log}");
     assert!(!rules.contains("expected_latency"));
+}
+
+#[test]
+fn groups_fit_mimir_and_keep_the_rules_that_read_each_other_in_order() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let roles = String::from_iter((0..9).map(|index| format!(" --label-role l{index}=node")));
+    for line in [format!("rules --expected-latency 1s{roles}"), "prometheus".to_owned()] {
+        let (succeeded, log) = generate(&line, folder.path());
+        assert!(succeeded, "{log}");
+        let paths =
+            log.lines().filter(|it| it.ends_with(".yml") && !it.ends_with("prometheus.yml"));
+        let read =
+            |path: &str| RuleFile::parse(path, &fs::read_to_string(path).expect(path)).expect(path);
+        let files = Vec::from_iter(paths.map(read));
+        // Mimir's default limits.
+        assert!(files.iter().flat_map(RuleFile::groups).count() <= 70);
+        for groups in files.iter().map(RuleFile::groups) {
+            for group in groups {
+                assert!(group.rules().len() <= 20, "{}", group.name());
+                assert_eq!(group.interval(), groups[0].interval());
+                let others = groups.iter().filter(|other| other.name() != group.name());
+                for source in others.flat_map(Group::rules) {
+                    let reads = |rule: &&Rule| rule.query().text().contains(source.name());
+                    let reader = group.rules().iter().find(reads).map(Rule::name);
+                    assert_eq!(reader, None, "{} is in another group", source.name());
+                }
+            }
+        }
+
+        let condition = files.iter().find(|file| file.name().ends_with("raft_condition.yml"));
+        let groups = condition.expect("the file is written").groups();
+        let names = Vec::from_iter(groups.iter().map(Group::name));
+        assert_eq!(names, ["raft_condition", "raft_condition.2", "raft_condition.3"]);
+        let declared = [tachometer::catalogue::raft::RaftConditionMetrics::declaration()];
+        let whole = RuleFile::of_bundles("whole.yml", &declared).expect("valid rules");
+        let whole = whole.groups()[0].rules();
+        let mut all = Vec::new();
+        for group in groups {
+            let position = |rule: &Rule| whole.iter().position(|it| it.name() == rule.name());
+            let positions = Vec::from_iter(group.rules().iter().filter_map(position));
+            assert!(positions.is_sorted(), "{positions:?}");
+            all.extend(positions);
+        }
+        all.sort_unstable();
+        assert_eq!(all, Vec::from_iter(0..whole.len()));
+    }
+}
+
+#[test]
+fn panels_find_the_counters_that_the_otlp_receiver_of_prometheus_renames() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let (succeeded, log) = generate("grafana --bundle event_store", folder.path());
+    assert!(succeeded, "{log}");
+    let text = fs::read_to_string(folder.path().join("event_store.json")).expect(&log);
+    let bundle = tachometer::catalogue::event_store::EventStoreMetrics::declaration();
+    let counters = bundle.series().iter().filter(|it| it.kind() == tachometer::Kind::Counter);
+    let renamed =
+        Vec::from_iter(counters.map(|it| it.full_name()).filter(|it| !it.ends_with("_total")));
+    assert_eq!(renamed.len(), 8);
+    for name in renamed {
+        let count = |suffix| text.matches(&format!("rate({name}{suffix}{{")).count();
+        assert!(count("") > 0 && count("") == count("_total"), "{name}");
+    }
 }
 
 #[test]

@@ -1,19 +1,19 @@
 //! Adapts the built-in rules to a server that may not be Prometheus.
 
-use crate::rules::RuleFile;
-use tachometer_catalogue::served::{LATE_REQUESTS, portable_late_requests};
+use crate::rules::{Rule, RuleFile};
+use tachometer_catalogue::served::{LATE_REQUESTS, portable_late_rules};
 use tachometer_query::Query;
-use tachometer_query::syntax::Inspect as _;
 
 /// Replaces the functions for native histograms, which VictoriaMetrics lacks. The rules must still be as their
 /// bundles declare them.
 pub fn make_portable(files: &mut [RuleFile]) {
-    let portable = Query::parse(&portable_late_requests("15s")).expect("the rule is valid");
     for group in files.iter_mut().flat_map(|file| &mut file.groups) {
-        for rule in &mut group.rules {
-            if rule.name == LATE_REQUESTS {
-                rule.set_expression(portable.root());
-            }
+        if let Some(index) = group.rules.iter().position(|rule| rule.name == LATE_REQUESTS) {
+            let portable = portable_late_rules().map(|(name, expression)| {
+                let query = Query::parse(&expression).expect("the rule is valid");
+                Rule::recording(name.to_owned(), query)
+            });
+            group.rules.splice(index..=index, portable);
         }
     }
 }

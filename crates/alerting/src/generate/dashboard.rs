@@ -6,7 +6,7 @@ use crate::built_in::bound_expecting;
 use serde_json::{Value, json};
 use std::time::Duration;
 use tachometer_engine::Kind;
-use tachometer_engine::declare::{Bundle, Panel};
+use tachometer_engine::declare::{Bundle, Panel, Series, Target, WINDOW};
 
 /// The version of Grafana's dashboard schema. Later Grafana releases also read it.
 const SCHEMA_VERSION: u32 = 39;
@@ -54,6 +54,20 @@ pub fn draw_expected_latency(dashboard: &mut Dashboard, latency: Duration) {
     }
 }
 
+/// Returns the panels of `metric`. Prometheus's OTLP receiver adds `_total` to a counter that lacks
+/// it, so the rate of such a counter is taken under both names.
+fn panels_of(metric: &Series) -> Vec<Panel> {
+    let (name, mut panels) = (metric.full_name(), metric.panels());
+    if matches!(metric.kind(), Kind::Counter | Kind::FloatCounter) && !name.ends_with("_total") {
+        let rate = format!("rate({name}[{WINDOW}])");
+        let targets = panels.iter_mut().flat_map(|panel| &mut panel.targets);
+        for target in targets.filter(|target| target.expression(WINDOW) == rate) {
+            *target = Target::new(format!("{rate} or rate({name}_total[{WINDOW}])"), target.legend);
+        }
+    }
+    panels
+}
+
 impl Dashboard {
     /// Creates an empty dashboard.
     pub fn new(title: impl Into<String>) -> Dashboard {
@@ -80,7 +94,7 @@ impl Dashboard {
 
                 let mut details = Vec::new();
                 for metric in series {
-                    let mut panels = metric.panels().into_iter();
+                    let mut panels = panels_of(metric).into_iter();
                     if metric.is_headline() {
                         headlines.extend(panels.next());
                     }

@@ -24,6 +24,7 @@ mod orphans;
 mod output;
 mod own_series;
 mod parse;
+mod parts;
 mod presence;
 pub mod recipes;
 mod recorded;

@@ -5,6 +5,7 @@
 //! misread as YAML syntax.
 
 use super::file::{Group, Rule, RuleFile};
+use super::parts;
 use std::fmt::Write as _;
 use std::time::Duration;
 use tachometer_query::duration;
@@ -14,7 +15,11 @@ use tachometer_query::duration;
 const LONGEST_SIMPLE_KEY: usize = 1_000;
 
 impl RuleFile {
-    /// Serializes the file as Prometheus YAML. Parsing the result yields the same groups and rules.
+    /// Serializes the file as Prometheus YAML. Parsing the result yields the same rules.
+    ///
+    /// The group of a bundle is written in parts of at most 20 rules, which is Mimir's default
+    /// limit. They are named `raft_condition`, `raft_condition.2` and so on, and rules that read each
+    /// other share a part. Other groups are written as they are.
     ///
     /// ```
     /// use tachometer::rules::RuleFile;
@@ -28,19 +33,31 @@ impl RuleFile {
         let mut out = "groups:".to_owned();
         out += if self.groups.is_empty() { " []\n" } else { "\n" };
         for group in &self.groups {
-            write_line(&mut out, "- ", "name", &scalar(&group.name));
-            write_duration(&mut out, "  ", "interval", group.interval);
-            write_duration(&mut out, "  ", "query_offset", group.query_offset);
-            if group.limit > 0 {
-                write_line(&mut out, "  ", "limit", &group.limit.to_string());
+            if !group.is_from_bundle {
+                write_group(&mut out, group, &group.name, &Vec::from_iter(&group.rules));
+                continue;
             }
-            write_mapping(&mut out, "  ", "labels", group.labels());
-            out += if group.rules.is_empty() { "  rules: []\n" } else { "  rules:\n" };
-            for rule in &group.rules {
-                write_rule(&mut out, rule, group);
+            for (index, rules) in parts::divide(&group.rules).iter().enumerate() {
+                let suffix = if index == 0 { String::new() } else { format!(".{}", index + 1) };
+                write_group(&mut out, group, &format!("{}{suffix}", group.name), rules);
             }
         }
         out
+    }
+}
+
+/// Writes `rules` under `name`, with the settings of `group`.
+fn write_group(out: &mut String, group: &Group, name: &str, rules: &[&Rule]) {
+    write_line(out, "- ", "name", &scalar(name));
+    write_duration(out, "  ", "interval", group.interval);
+    write_duration(out, "  ", "query_offset", group.query_offset);
+    if group.limit > 0 {
+        write_line(out, "  ", "limit", &group.limit.to_string());
+    }
+    write_mapping(out, "  ", "labels", group.labels());
+    *out += if rules.is_empty() { "  rules: []\n" } else { "  rules:\n" };
+    for rule in rules {
+        write_rule(out, rule, group);
     }
 }
 

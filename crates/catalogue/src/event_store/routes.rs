@@ -13,14 +13,16 @@ use tachometer_engine::{Counter, Family, UpDownCounter, bundle};
 /// `HighIngestionLatency` warns.
 const INGEST_LATENCY: Duration = Duration::from_secs(1);
 
-/// The PromQL label matchers for the routes that ingest events. They must select the same routes as
-/// [`stated_latency`].
+/// The PromQL label matchers for the routes that ingest events, given the label that has the route.
+/// They must select the same routes as [`stated_latency`].
 macro_rules! ingests {
-    () => {
-        r#"method="POST", endpoint=~".*/events(/batch)?""#
+    ($route:literal) => {
+        concat!(r#"method="POST", "#, $route, r#"=~".*/events(/batch)?""#)
     };
 }
-pub(super) const INGESTS: &str = ingests!();
+/// The matchers for each place of the route. A Kubernetes ServiceMonitor gives its targets the label
+/// `endpoint`, so Prometheus then stores ours as `exported_endpoint`.
+pub(super) const INGESTS: [&str; 2] = [ingests!("endpoint"), ingests!("exported_endpoint")];
 
 /// Returns the time after which a request to a route of an event store is late. Only the routes
 /// that ingest events have one, because a query, a replay or a compaction may rightly take any
@@ -79,7 +81,9 @@ pub(super) fn store() -> Service {
             late: Late::Counters(concat!(
                 r#"allsource_http_route_outcomes_total{result="late"} or "#,
                 r#"allsource_http_requests_total{status="cancelled", "#,
-                ingests!(),
+                ingests!("endpoint"),
+                r#"} or allsource_http_requests_total{status="cancelled", "#,
+                ingests!("exported_endpoint"),
                 "}",
             )),
             hanging: Hanging::Gauges("allsource_http_route_requests_overdue".to_owned()),
@@ -94,7 +98,7 @@ pub(super) fn store() -> Service {
         component: "network",
         description: description!(
             "allsource:http_requests",
-            "requests to {{ $labels.method }} {{ $labels.endpoint }}"
+            "requests to {{ $labels.method }} {{ or $labels.exported_endpoint $labels.endpoint }}"
         ),
         action: "Check the log for the errors of this endpoint, and the store's other alerts.",
     }
@@ -134,7 +138,7 @@ pub(super) fn control_plane() -> Service {
         component: "network",
         description: description!(
             "allsource:control_plane_http_requests",
-            "requests to {{ $labels.method }} {{ $labels.endpoint }}"
+            "requests to {{ $labels.method }} {{ or $labels.exported_endpoint $labels.endpoint }}"
         ),
         action: "Check the log for the errors of this endpoint, and the health of the core nodes.",
     }

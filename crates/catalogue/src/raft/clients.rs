@@ -8,10 +8,13 @@ use crate::thresholds::DEFAULT_LATENCY;
 /// The recording rule that counts each node's late requests.
 pub const LATE_REQUESTS: &str = "raft:requests_late:increase15s";
 
+/// The recording rule that counts each node's late timed writes, in the portable rules only.
+const LATE_TIMED_WRITES: &str = "raft:timed_writes_late:increase15s";
+
 const DURATIONS: &str = "raft_request_duration_seconds";
 const WRITE_DURATIONS: &str = "raft_write_duration_seconds";
 
-/// The shares of late requests that [`portable_late_requests`] tells apart in a native histogram.
+/// The shares of late requests that [`portable_late_values`] tells apart in a native histogram.
 const SHARES: [f64; 6] = [0.99, 0.6, 0.3, 0.15, 0.06, 0.02];
 
 pub(crate) fn service() -> Service {
@@ -46,15 +49,29 @@ pub(crate) fn service() -> Service {
 }
 
 /// Returns the expression of [`LATE_REQUESTS`], for native and for classic histograms.
-///
-/// If a node's application reports no write requests, the slow writes that its Raft adapter has
-/// timed are counted instead. They are left out if `RaftWritesSlow` has fired in the same 15 s,
-/// because that has paged already. That alert alone would miss writes that are slow on and off.
 pub(super) fn late_requests() -> String {
+    format!("{} or {}", late_values(DURATIONS), as_requests(&late_values(WRITE_DURATIONS)))
+}
+
+/// Returns the names and expressions of the rules that replace [`LATE_REQUESTS`] on any server, in
+/// order. They count the same requests, but a single expression would be too long.
+pub fn portable_late_rules() -> [(&'static str, String); 2] {
+    let writes =
+        portable_late_values(WRITE_DURATIONS, r#"raft_proposals_total{result="ok"}"#, "15s");
+    [
+        (LATE_TIMED_WRITES, as_requests(&writes)),
+        (LATE_REQUESTS, format!("{} or {LATE_TIMED_WRITES}", portable_late_requests("15s"))),
+    ]
+}
+
+/// Lets the `late_writes` that a Raft adapter has timed stand in for requests, on each node whose
+/// application reports no write requests.
+///
+/// They are left out if `RaftWritesSlow` has fired in the same 15 s, because that has paged already.
+/// That alert alone would miss writes that are slow on and off.
+fn as_requests(late_writes: &str) -> String {
     format!(
-        r#"{} or label_replace(({}) unless ignoring (operation, result, {ALERT_LABELS}) {}, "operation", "write", "", "")"#,
-        late_values(DURATIONS),
-        late_values(WRITE_DURATIONS),
+        r#"label_replace(({late_writes}) unless ignoring (operation, result, {ALERT_LABELS}) {}, "operation", "write", "", "")"#,
         r#"(raft_requests_total{operation="write"} or last_over_time(ALERTS{alertname="RaftWritesSlow", alertstate="firing"}[15s]))"#,
     )
 }
@@ -67,21 +84,26 @@ fn late_values(histogram: &str) -> String {
     )
 }
 
-/// Returns PromQL for the number of late requests in `window`. It avoids `histogram_fraction` and
-/// `histogram_count`, for which VictoriaMetrics would refuse the whole rule.
+fn portable_late_requests(window: &str) -> String {
+    portable_late_values(DURATIONS, r#"raft_requests_total{result=~"ok|cancelled"}"#, window)
+}
+
+/// Returns PromQL for the number of late values of `histogram` in `window`. `counters` selects the
+/// counters of all its values. The query avoids `histogram_fraction` and `histogram_count`, for
+/// which VictoriaMetrics would refuse the whole rule.
 ///
 /// Classic buckets still give the exact count. For a native histogram, the query can only test
 /// whether a given share is late, so it rounds the share down to one of the `SHARES`.
-pub fn portable_late_requests(window: &str) -> String {
+fn portable_late_values(histogram: &str, counters: &str, window: &str) -> String {
     let shares = SHARES.map(|share| {
         format!(
-            "{share} * sgn(histogram_quantile({:.2}, rate({DURATIONS}[{window}])) > {DEFAULT_LATENCY})",
+            "{share} * sgn(histogram_quantile({:.2}, rate({histogram}[{window}])) > {DEFAULT_LATENCY})",
             1.0 - share
         )
     });
     format!(
-        r#"{} or ({}) * sum without (result) (increase(raft_requests_total{{result=~"ok|cancelled"}}[{window}]))"#,
-        late_in_classic_buckets(DURATIONS, window),
+        "{} or ({}) * sum without (result) (increase({counters}[{window}]))",
+        late_in_classic_buckets(histogram, window),
         shares.join(" or "),
     )
 }

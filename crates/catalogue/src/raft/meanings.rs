@@ -45,6 +45,7 @@ pub(crate) const MEANINGS: &[Meaning] = &[
 
 pub(crate) const PATTERNS: &[Pattern] = &[
     ("raft:requests*", Topic::Clients, Some(|limits| limits.request)),
+    ("raft:timed_writes_late:*", Topic::Clients, Some(|limits| limits.request)),
     ("raft:leader_changes_with_slow_writes:*", Topic::LeaderChanges, Some(|limits| limits.request)),
     ("raft:outlying_stage_seconds:p50", Topic::Replica, Some(|limits| limits.noticeable)),
     ("Raft*", Topic::Replica, None),

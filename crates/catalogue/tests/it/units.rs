@@ -80,9 +80,16 @@ impl<'a> Units<'a> {
         wrong.map(|reason| format!("{}: {reason}", panel.title)).collect()
     }
 
+    /// Removes the `_total` that Prometheus's OTLP receiver adds to a counter.
+    fn declared_name<'n>(&self, name: &'n str) -> &'n str {
+        let is_counter =
+            |stem: &&str| self.0.get(*stem).is_some_and(|it| it.kind() == Kind::Counter);
+        name.strip_suffix("_total").filter(is_counter).unwrap_or(name)
+    }
+
     /// Resolves a sample name to its series and its histogram suffix, if any.
     fn series(&self, name: &str) -> Option<(&'a Series, &'static str)> {
-        if let Some(series) = self.0.get(name) {
+        if let Some(series) = self.0.get(self.declared_name(name)) {
             return Some((series, ""));
         }
         ["_bucket", "_count", "_sum"].into_iter().find_map(|suffix| {
@@ -92,7 +99,7 @@ impl<'a> Units<'a> {
     }
 
     fn metric_dimension(&self, selector: &Selector) -> Result<Option<Dimension>, String> {
-        let name = name_of(selector);
+        let name = self.declared_name(name_of(selector));
         // Prometheus generates `ALERTS`, which is 1 for each active alert.
         if name == "ALERTS" {
             return Ok(Some(COUNT));
@@ -204,7 +211,7 @@ impl<'a> Units<'a> {
 
     /// Checks that `function`, such as `rate`, suits the metric that `selector` names.
     fn check_range_function(&self, function: &str, selector: &Selector) -> Result<(), String> {
-        let name = name_of(selector);
+        let name = self.declared_name(name_of(selector));
         let kind = self.series(name).map(|(series, _)| series.kind());
         let is_cumulative = matches!(kind, Some(Kind::Counter | Kind::Histogram));
         match function {

@@ -66,7 +66,8 @@ const STOPPED: &str = "no visible replica is running (raft_running), and whether
 const FEW_REDIRECTS: u32 = 5;
 
 /// The labels in which the series of one service differ.
-const WITHIN_SERVICE: &str = "method, route, endpoint, status, code, result, projection, overflow";
+const WITHIN_SERVICE: &str =
+    "method, route, endpoint, exported_endpoint, status, code, result, projection, overflow";
 
 /// The counters of all requests, each with the name of its kind of service. A control plane is not
 /// listed, because it may rightly be idle.

@@ -80,9 +80,21 @@ impl Case {
 /// Runs `cases` on the generated rule files whose names start with `prefix`. The rules are evaluated
 /// once per `interval`, which is also the distance between samples.
 fn check(flags: &str, prefix: &str, interval: &str, cases: impl IntoIterator<Item = Case>) {
+    check_command("prometheus", flags, prefix, interval, cases);
+}
+
+/// Like [`check`], for `tacho generate prometheus` or `tacho generate rules`.
+fn check_command(
+    command: &str,
+    flags: &str,
+    prefix: &str,
+    interval: &str,
+    cases: impl IntoIterator<Item = Case>,
+) {
     let folder = tempfile::tempdir().expect("a folder");
-    let line = format!("generate prometheus --interval {interval} {flags} --out");
-    let (result, _, errors) = output(tacho(&line).arg(folder.path()));
+    let line = format!("generate {command} --interval {interval} {flags} --out");
+    let out = folder.path().join(if command == "rules" { "rules" } else { "" });
+    let (result, _, errors) = output(tacho(&line).arg(out));
     assert!(result.status.success(), "{errors}");
     let test = |Case { series, checks }| json!({ "interval": interval, "input_series": series, "promql_expr_test": checks });
     let file = json!({
@@ -355,4 +367,81 @@ fn a_pushgateway_does_not_hide_a_dead_node() {
         }
     }
     check("", "unheard", "15s", cases);
+}
+
+/// The labels that a ServiceMonitor of the Prometheus Operator gives a target, except `endpoint`.
+const POD: &str =
+    "job='app',instance='n1',namespace='prod',service='app',pod='app-0',container='app'";
+
+/// The `endpoint` of a target, and the labels of a route of an event store: with a static target,
+/// with a ServiceMonitor, and with one that has `honorLabels`.
+const ENDPOINTS: [(&str, &str); 3] = [
+    ("", "endpoint='/api/v1/events'"),
+    ("endpoint='metrics'", "endpoint='metrics',exported_endpoint='/api/v1/events'"),
+    ("endpoint='metrics'", "endpoint='/api/v1/events'"),
+];
+
+#[test]
+#[ignore = "needs promtool"]
+fn an_event_store_pages_alike_under_a_service_monitor() {
+    let mut cases = Vec::new();
+    for (target, route) in ENDPOINTS {
+        let requests = |status: &str| {
+            format!(
+                "allsource_http_requests_total{{{POD},method='POST',status='{status}',{route}}}"
+            )
+        };
+        let rejecting = || {
+            Case::default()
+                .series(&format!("allsource_events_ingested_total{{{POD},{target}}}"), "0+1000x60")
+                .series(&format!("allsource_ingestion_errors_total{{{POD},{target}}}"), "0+50x60")
+        };
+        let pages = |case: Case, alert: &str| {
+            let count = format!("count(ALERTS{{alertname='{alert}',alertstate='firing'}})");
+            case.returns("8m", &count, &[("{}", 1.0)])
+        };
+        cases.extend([
+            rejecting().series(&requests("400"), "0+50x60").never_fires("8m", CRITICAL),
+            pages(rejecting().series(&requests("400"), "0+5x60"), "HighErrorRate"),
+            pages(Case::default().series(&requests("cancelled"), "0+50x60"), "HttpErrors"),
+        ]);
+    }
+    check("--bundle event_store", "event_store", "10s", cases);
+}
+
+/// Writes that are slow on and off never hold `RaftWritesSlow`.
+#[test]
+#[ignore = "needs promtool"]
+fn all_generated_rules_page_for_the_timed_writes_of_a_node_without_requests() {
+    let case = |pages: bool| {
+        let target = format!("{POD},endpoint='metrics'");
+        let buckets =
+            |bound: &str| format!("raft_write_duration_seconds_bucket{{{target},le='{bound}'}}");
+        // All writes of the first 4 s in every 20 s take over a second.
+        let in_time = (0..180).scan(0, |count, second| {
+            *count += if second % 20 < 4 { 0 } else { 100 };
+            Some(format!("{count} "))
+        });
+        let in_time = String::from_iter(in_time);
+        let case = Case::default()
+            .series(&format!("raft_proposals_total{{{target},result='ok'}}"), "100+100x179")
+            .series(&buckets("0.25"), in_time.trim())
+            .series(&buckets("1.0"), in_time.trim())
+            .series(&buckets("2.5"), "100+100x179")
+            .series(&buckets("+Inf"), "100+100x179");
+        match pages {
+            true => case.returns(
+                "170s",
+                "count by (alertname) (ALERTS{alertstate='firing',severity='critical'})",
+                &[("{alertname='RaftClientsUnserved'}", 1.0)],
+            ),
+            false => case.never_fires("170s", CRITICAL),
+        }
+    };
+    for command in ["prometheus", "rules"] {
+        for (latency, pages) in [("250ms", true), ("2500ms", false)] {
+            let flags = format!("--bundle raft --expected-latency {latency}");
+            check_command(command, &flags, "raft_condition", "1s", [case(pages)]);
+        }
+    }
 }

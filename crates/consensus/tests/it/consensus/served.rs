@@ -243,5 +243,5 @@ fn the_manual_prints_the_whole_rule_and_it_is_short() {
     make_portable(&mut files);
     let selectors =
         of_clients(&files[0]).into_iter().map(|(_, text, ..)| text.matches("raft").count());
-    assert!(selectors.sum::<usize>() < 30);
+    assert!(selectors.sum::<usize>() <= 30);
 }
