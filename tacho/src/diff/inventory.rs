@@ -5,9 +5,11 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 
 use foldhash::fast::RandomState;
 use tachometer_engine::columns::HistogramExt as _;
+use tachometer_engine::naming::canonical_bound;
 use tachometer_source::{PageFormat, Sample, SampleFamily, SampleKind, SampleValue};
 
 use super::in_parallel;
+use super::report::OWN_PREFIX;
 use super::scrape::Scrape;
 
 /// The names, types and labels of a scrape's series, without their values.
@@ -20,7 +22,7 @@ pub(super) struct Inventory<'a> {
     indexes: HashMap<Cow<'a, str>, usize, RandomState>,
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct Metric<'a> {
     /// The name of its samples, without a suffix such as `_bucket`.
     pub name: Cow<'a, str>,
@@ -28,6 +30,8 @@ pub(super) struct Metric<'a> {
     pub help: &'a str,
     /// Sorted by their labels, which are distinct.
     pub series: Vec<Series<'a>>,
+    /// The format of its scrape.
+    pub format: PageFormat,
     /// How a text format writes each bound and quantile. Sorted.
     pub spellings: Vec<(Part, &'a str)>,
     /// The number of OpenMetrics `_created` lines.
@@ -57,6 +61,16 @@ pub(super) enum Part {
     Bound(u64),
     /// Holds the bits of an `f64`.
     Quantile(u64),
+}
+
+/// What a store does with the labels `le` and `quantile` of a text format.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Store {
+    /// It keeps them as they are written, as Prometheus 2 and VictoriaMetrics do.
+    Verbatim,
+    /// It gives them their canonical spelling if the metric is declared as a histogram or summary,
+    /// as Prometheus 3 does.
+    Respelling,
 }
 
 impl Part {
@@ -117,6 +131,27 @@ impl Metric<'_> {
     pub fn spelling(&self, part: Part) -> Option<&str> {
         let index = self.spellings.binary_search_by_key(&part, |(part, _)| *part).ok()?;
         Some(self.spellings[index].1)
+    }
+
+    /// Returns the value of the label of a bound or quantile in `store`, if the scrape shows it.
+    pub fn stored_spelling(&self, part: Part, store: Store) -> Option<Cow<'_, str>> {
+        let (bits, own_kind) = match part {
+            Part::Bound(bits) => (bits, SampleKind::Histogram),
+            Part::Quantile(bits) => (bits, SampleKind::Summary),
+            Part::Value | Part::Sum | Part::Count | Part::NativeBuckets => return None,
+        };
+        // Protobuf has numbers, which every store spells in the canonical way.
+        if self.format == PageFormat::Protobuf
+            || store == Store::Respelling && self.kind == own_kind
+        {
+            return Some(canonical_bound(f64::from_bits(bits)).into());
+        }
+        self.spelling(part).map(Cow::from)
+    }
+
+    /// Whether this is one of the metrics that tachometer records about itself.
+    pub fn is_own(&self) -> bool {
+        self.name.starts_with(OWN_PREFIX)
     }
 
     /// Sorts the lists, and joins the series that have the same labels.
@@ -220,7 +255,15 @@ impl<'a> Inventory<'a> {
     /// Returns the metric `name`, and adds it if necessary. `kind` is that of one of its families.
     fn metric(&mut self, name: Cow<'a, str>, kind: SampleKind) -> &mut Metric<'a> {
         let index = *self.indexes.entry(name).or_insert_with_key(|name| {
-            self.metrics.push(Metric { name: name.clone(), ..Metric::default() });
+            self.metrics.push(Metric {
+                name: name.clone(),
+                kind,
+                help: "",
+                series: Vec::new(),
+                format: self.format,
+                spellings: Vec::new(),
+                created_lines: 0,
+            });
             self.metrics.len() - 1
         });
         let metric = &mut self.metrics[index];

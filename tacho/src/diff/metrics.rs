@@ -2,7 +2,7 @@
 
 use tachometer_source::{PageFormat, SampleKind};
 
-use super::inventory::{Inventory, Metric, is_distribution};
+use super::inventory::{Inventory, Metric};
 use super::report::{Findings, Report, Verdict, counted};
 use super::scrape::Scrape;
 use super::unmatched::Unmatched;
@@ -15,9 +15,11 @@ type Pair<'a> = (&'a Metric<'a>, &'a Metric<'a>);
 pub fn compare(old: &Scrape, new: &Scrape) -> Report {
     let [old, new] = &Inventory::of_both([old, new]);
     let (mut pairs, mut metrics) = match_names(old, new);
+    // Every port gains these, and none of them is a metric of the program under a new name.
+    let own_metrics = metrics.new.extract_if(.., |metric| metric.is_own()).count();
     pairs.extend(renames::of_metrics(&mut metrics));
 
-    let mut report = Report::new(old.metrics.len());
+    let mut report = Report::new(old.metrics.len(), own_metrics);
     let mut findings = Findings::new();
     for metric in metrics.gone {
         if metric.series.is_empty() {
@@ -33,7 +35,7 @@ pub fn compare(old: &Scrape, new: &Scrape) -> Report {
     }
     report.end_section();
     for &(before, after) in &pairs {
-        compare_metric((before, old.format), (after, new.format), &mut findings);
+        compare_metric(before, after, &mut findings);
         for (verdict, text) in findings.drain(..) {
             report.add(verdict, &before.name, &text);
         }
@@ -73,17 +75,16 @@ fn describe(metric: &Metric<'_>) -> String {
     [kind, " with ", &counted(metric.series.len(), "series", "series")].concat()
 }
 
-fn compare_metric(
-    (old, old_format): (&Metric<'_>, PageFormat),
-    (new, new_format): (&Metric<'_>, PageFormat),
-    findings: &mut Findings,
-) {
+fn compare_metric(old: &Metric<'_>, new: &Metric<'_>, findings: &mut Findings) {
     if old.name != new.name {
         findings.push((Verdict::Changed, ["probably renamed to ", &new.name].concat()));
     }
-    findings.extend(compare_types((old, old_format), (new, new_format)));
+    findings.extend(compare_types(old, new));
+    let is_stored_alike =
+        old.kind == new.kind && old.format == new.format && old.spellings == new.spellings;
     match (old.series.len(), new.series.len()) {
-        _ if old.series == new.series && old.spellings == new.spellings => {}
+        (0, 0) => {}
+        _ if is_stored_alike && old.series == new.series => {}
         (0, count) => findings.push((Verdict::New, counted(count, "series", "series"))),
         (count, 0) => {
             let count = counted(count, "series", "series");
@@ -102,43 +103,30 @@ fn compare_metric(
                 },
             );
             labels::compare(old, new, series, findings);
-            let has_native = [old_format, new_format] == [PageFormat::Protobuf; 2];
-            parts::compare(old, new, &reshaped, has_native, findings);
+            parts::compare(old, new, &reshaped, findings);
         }
     }
 }
 
-fn compare_types(
-    (old, old_format): (&Metric<'_>, PageFormat),
-    (new, new_format): (&Metric<'_>, PageFormat),
-) -> Option<(Verdict, String)> {
+fn compare_types(old: &Metric<'_>, new: &Metric<'_>) -> Option<(Verdict, String)> {
     let (before, after) = (old.kind, new.kind);
     if before == after
-        || written_as(before, &new.name, new_format) == after
-        || written_as(after, &old.name, old_format) == before
+        || written_as(before, new.format) == after
+        || written_as(after, old.format) == before
     {
         return None;
     }
-    if before == SampleKind::Unknown {
-        return Some((Verdict::New, format!("the type {}", after.name())));
-    }
-    // OpenMetrics forbids some histograms and summaries, such as those with a negative sum.
-    let may_be_format = after == SampleKind::Unknown
-        && is_distribution(before)
-        && new_format == PageFormat::OpenMetrics
-        && old_format != PageFormat::OpenMetrics;
-    let verdict = if may_be_format { Verdict::Note } else { Verdict::Changed };
-    Some((verdict, format!("the type {} is now {}", before.name(), after.name())))
+    Some(match before {
+        SampleKind::Unknown => (Verdict::New, format!("the type {}", after.name())),
+        _ => (Verdict::Changed, format!("the type {} is now {}", before.name(), after.name())),
+    })
 }
 
-/// Returns the type that `format` writes in place of one that it cannot express.
-fn written_as(kind: SampleKind, name: &str, format: PageFormat) -> SampleKind {
+/// Returns the type that `format` writes for `kind`, which it may have no word for.
+fn written_as(kind: SampleKind, format: PageFormat) -> SampleKind {
     match (kind, format) {
         (SampleKind::Info | SampleKind::StateSet, PageFormat::Text | PageFormat::Protobuf) => {
             SampleKind::Gauge
-        }
-        (SampleKind::Counter, PageFormat::OpenMetrics) if !name.ends_with("_total") => {
-            SampleKind::Unknown
         }
         _ => kind,
     }
@@ -200,11 +188,8 @@ fn compare_created_lines(
         report.add(Verdict::New, &subject(gained.len(), first), cost);
     }
     if let Some(first) = lost.iter().min() {
-        let subject = subject(lost.len(), first);
-        if new.format == PageFormat::OpenMetrics {
-            report.add(Verdict::Gone, &subject, "");
-        } else {
-            report.add(Verdict::Note, &subject, "the new scrape's format has none");
-        }
+        let has_format = new.format == PageFormat::OpenMetrics;
+        let cause = if has_format { "" } else { "the new scrape's format has none" };
+        report.add(Verdict::Gone, &subject(lost.len(), first), cause);
     }
 }

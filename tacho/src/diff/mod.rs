@@ -1,10 +1,11 @@
 //! `tacho diff`: shows what replacing one exporter with another would change for queries.
 //!
-//! `input` reads a file or a URL, `scrape` parses it, and `inventory` reduces it to the series that
-//! Prometheus would store. `metrics` compares two scrapes, with the help of `labels`, `parts`,
-//! `renames` and `unmatched`, and `report` holds the result. A test needs only [`Scrape::parse`]
-//! and [`compare`].
+//! `input` reads a file or a URL, and `scrape` parses it, unless `size` or `ending` refuses it.
+//! `inventory` reduces it to the series that Prometheus would store. `metrics` compares two scrapes,
+//! with the help of `labels`, `parts`, `renames` and `unmatched`, and `report` holds the result. A
+//! test needs only [`Scrape::parse`] and [`compare`].
 
+mod ending;
 mod input;
 mod inventory;
 mod labels;
@@ -13,6 +14,7 @@ mod parts;
 mod renames;
 mod report;
 mod scrape;
+mod size;
 mod unmatched;
 
 pub use metrics::compare;

@@ -1,6 +1,8 @@
 //! Compares the bounds, quantiles, sums and counts of a metric's series.
 
-use super::inventory::{Metric, Part, Series};
+use tachometer_source::PageFormat;
+
+use super::inventory::{Metric, Part, Series, Store};
 use super::report::{Findings, Verdict, label, list};
 use super::unmatched::Unmatched;
 
@@ -8,28 +10,24 @@ use super::unmatched::Unmatched;
 /// of an `f32`.
 const ROUNDING: f64 = 1e-7;
 
-/// `reshaped` has the series whose labels are in both metrics, but whose parts differ. `has_native`
-/// is whether both formats can have native histograms.
+/// `reshaped` has the series whose labels are in both metrics, but whose parts differ.
 pub(super) fn compare(
     old: &Metric<'_>,
     new: &Metric<'_>,
     reshaped: &[(&Series<'_>, &Series<'_>)],
-    has_native: bool,
     findings: &mut Findings,
 ) {
-    let mut respelled = Vec::new();
-    let mut parts = Unmatched::of_sorted(all_parts(old), all_parts(new), Part::cmp, |part, _| {
-        if old.spelling(part).zip(new.spelling(part)).is_some_and(|(a, b)| a != b) {
-            respelled.push(part);
-        }
-    });
+    let has_native = [old.format, new.format] == [PageFormat::Protobuf; 2];
+    let mut kept = Vec::new();
+    let mut parts =
+        Unmatched::of_sorted(all_parts(old), all_parts(new), Part::cmp, |part, _| kept.push(part));
     // The series of a metric need not all have the same parts.
     for (before, after) in reshaped {
         let own = Unmatched::of_sorted(&before.parts, &after.parts, Ord::cmp, |_, _| {});
         parts.gone.extend(own.gone);
         parts.new.extend(own.new);
     }
-    for parts in [&mut parts.gone, &mut parts.new, &mut respelled] {
+    for parts in [&mut parts.gone, &mut parts.new, &mut kept] {
         parts.retain(|part| has_native || *part != Part::NativeBuckets);
         parts.sort_by(|a, b| number(*a).total_cmp(&number(*b)).then(a.cmp(b)));
         parts.dedup();
@@ -51,10 +49,28 @@ pub(super) fn compare(
         }
     }
 
-    if !respelled.is_empty() {
-        let changes = list(&respelled, |&part| change(&(part, part)));
-        findings.push((Verdict::Note, format!("matters only before Prometheus 3: {changes}")));
-    }
+    let spellings = [
+        (Store::Verbatim, "spelled differently"),
+        (Store::Respelling, "Prometheus 3 respells only a metric with a type"),
+    ];
+    findings.extend(spellings.into_iter().find_map(|(store, cause)| {
+        Some((Verdict::Changed, format!("{cause}: {}", respelled(old, new, &kept, store)?)))
+    }));
+}
+
+/// Lists those of the `kept` parts that become another series in `store`, if there are any.
+fn respelled(old: &Metric<'_>, new: &Metric<'_>, kept: &[Part], store: Store) -> Option<String> {
+    let changes = Vec::from_iter(kept.iter().filter_map(|&part| {
+        let (before, after) =
+            (old.stored_spelling(part, store)?, new.stored_spelling(part, store)?);
+        let name = if matches!(part, Part::Bound(_)) { "le" } else { "quantile" };
+        (before != after).then_some((name, before, after))
+    }));
+    (!changes.is_empty()).then(|| {
+        list(&changes, |(name, before, after)| {
+            format!("{} is now {}", label(name, before), label(name, after))
+        })
+    })
 }
 
 /// Returns the distinct parts of all series, sorted.

@@ -8,12 +8,16 @@ use crate::text::format_integer;
 
 /// The maximum number of values on one line. The line says how many more there are.
 const MAX_LISTED: usize = 20;
+/// The maximum number of lines with one verdict. A further line says how many more there are.
+const MAX_LINES: usize = 10_000;
+/// The beginning of the names of the metrics that tachometer records about itself.
+pub(super) const OWN_PREFIX: &str = "tachometer_";
 
 /// What a difference means for queries. The worst is printed last, where it does not scroll away.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Verdict {
     New,
-    /// It matters only in some setups, or the scrapes cannot show whether it does.
+    /// The scrapes cannot show whether it matters.
     Note,
     Changed,
     Gone,
@@ -43,6 +47,10 @@ pub struct Report {
     sorted_lines: usize,
     /// The number of metrics in the old scrape.
     metrics: usize,
+    /// The number of tachometer's own metrics that only the new scrape has. They have no lines.
+    own_metrics: usize,
+    /// The number of differences with each verdict, including those beyond [`MAX_LINES`].
+    counts: [usize; 4],
 }
 
 /// A line, as positions in the text of its report.
@@ -54,12 +62,17 @@ struct Line {
 }
 
 impl Report {
-    pub(super) fn new(metrics: usize) -> Report {
-        Report { text: String::new(), lines: Vec::new(), sorted_lines: 0, metrics }
+    pub(super) fn new(metrics: usize, own_metrics: usize) -> Report {
+        let (text, lines) = Default::default();
+        Report { text, lines, sorted_lines: 0, metrics, own_metrics, counts: [0; 4] }
     }
 
     /// Adds a line about `subject`. The `description` may be empty.
     pub(super) fn add(&mut self, verdict: Verdict, subject: &str, description: &str) {
+        self.counts[verdict as usize] += 1;
+        if self.counts[verdict as usize] > MAX_LINES {
+            return;
+        }
         let start = self.text.len();
         self.text.push_str(subject);
         let subject = start..self.text.len();
@@ -70,11 +83,14 @@ impl Report {
         self.lines.push(Line { verdict, subject, end: self.text.len() });
     }
 
-    /// Sorts the lines since the last call by their subjects. Among the lines of one verdict, they
-    /// follow those of earlier sections.
+    /// Sorts the lines since the last call by their subjects, with tachometer's own metrics last.
+    /// Among the lines of one verdict, they follow those of earlier sections.
     pub(super) fn end_section(&mut self) {
         let text = self.text.as_bytes();
-        self.lines[self.sorted_lines..].sort_by_key(|line| &text[line.subject.clone()]);
+        self.lines[self.sorted_lines..].sort_by_key(|line| {
+            let subject = &text[line.subject.clone()];
+            (subject.starts_with(OWN_PREFIX.as_bytes()), subject)
+        });
         self.sorted_lines = self.lines.len();
     }
 
@@ -83,7 +99,7 @@ impl Report {
         lines.map(|line| &self.text[line.subject.start..line.end])
     }
 
-    /// Whether there is no difference at all, not even a new series or another spelling of a bound.
+    /// Whether there is no difference at all, not even a new series, apart from tachometer's own.
     pub fn is_empty(&self) -> bool {
         self.lines.is_empty()
     }
@@ -91,6 +107,20 @@ impl Report {
     /// Whether anything is gone or changed.
     pub fn is_breaking(&self) -> bool {
         self.lines.iter().any(|line| line.verdict >= Verdict::Changed)
+    }
+
+    fn write_summary(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let metrics = counted(self.metrics, "metric", "metrics");
+        if self.is_empty() {
+            return writeln!(f, "No difference in {metrics}.");
+        }
+        if !self.is_breaking() {
+            return writeln!(f, "\nNothing is gone or changed in {metrics}.");
+        }
+        let [gone, changed, new] = [Verdict::Gone, Verdict::Changed, Verdict::New]
+            .map(|verdict| self.counts[verdict as usize] as u64)
+            .map(format_integer);
+        writeln!(f, "\nDifferences from {metrics}: {gone} gone, {changed} changed, {new} new.")
     }
 }
 
@@ -103,18 +133,16 @@ impl fmt::Display for Report {
             for line in self.lines_with(verdict) {
                 writeln!(f, "{start}{}", if is_plain { line.into() } else { escape(line) })?;
             }
+            if let more @ 1.. = self.counts[verdict as usize].saturating_sub(MAX_LINES) {
+                writeln!(f, "{start}and {} more", format_integer(more as u64))?;
+            }
         }
-        let metrics = counted(self.metrics, "metric", "metrics");
-        if self.is_empty() {
-            return writeln!(f, "No difference in {metrics}.");
+        self.write_summary(f)?;
+        if self.own_metrics > 0 {
+            let count = counted(self.own_metrics, "metric", "metrics");
+            writeln!(f, "The new scrape also has {count} about tachometer itself.")?;
         }
-        if !self.is_breaking() {
-            return writeln!(f, "\nNothing is gone or changed in {metrics}.");
-        }
-        let [gone, changed, new] = [Verdict::Gone, Verdict::Changed, Verdict::New]
-            .map(|verdict| self.lines_with(verdict).count() as u64)
-            .map(format_integer);
-        writeln!(f, "\nDifferences from {metrics}: {gone} gone, {changed} changed, {new} new.")
+        Ok(())
     }
 }
 

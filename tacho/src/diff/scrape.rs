@@ -11,6 +11,7 @@ use tachometer_source::{PageFormat, Samples, SourceError};
 use tachometer_support::input::read_at_most;
 use tachometer_support::input::text::{excerpt, utf8};
 
+use super::{ending, size};
 use crate::limits::MAX_SCRAPE_BYTES;
 
 const ADVICE: &str = "use the URL of the metrics, or a file with the body of its response";
@@ -35,12 +36,14 @@ impl Scrape {
     ///
     /// # Errors
     ///
-    /// Fails if any part of `bytes` is invalid, or if they have no metrics.
+    /// Fails if any part of `bytes` is invalid, or if they have no metrics, were cut off or are too
+    /// large.
     pub fn parse(bytes: &[u8]) -> anyhow::Result<Scrape> {
         let scrape = parse_any_format(bytes)?;
         if scrape.samples.families.is_empty() && scrape.details.empty_families.is_empty() {
             bail!("it has no metrics; {ADVICE}");
         }
+        size::check_names(&scrape.samples)?;
         Ok(scrape)
     }
 }
@@ -48,12 +51,14 @@ impl Scrape {
 fn parse_any_format(bytes: &[u8]) -> anyhow::Result<Scrape> {
     let bytes = decompress(bytes)?;
     // Text can begin like protobuf, and protobuf like any text, so only parsing tells them apart.
-    if starts_like_protobuf(&bytes)
-        && let Ok(scrape) = parse_as(PageFormat::Protobuf, &bytes)
-    {
-        return Ok(scrape);
+    if starts_like_protobuf(&bytes) {
+        match parse_as(PageFormat::Protobuf, &bytes) {
+            Ok(scrape) => return Ok(scrape),
+            Err(error) => size::check_parser_error(&error)?,
+        }
     }
     let text = utf8(&bytes);
+    size::check_text(&text)?;
     let trimmed = text.trim_ascii();
     let start = String::from_utf8_lossy(&trimmed[..trimmed.len().min(START_BYTES)]);
     let format = if ends_with_eof(trimmed) { PageFormat::OpenMetrics } else { PageFormat::Text };
@@ -68,9 +73,13 @@ fn parse_any_format(bytes: &[u8]) -> anyhow::Result<Scrape> {
             });
     }
     let error = match parse_as(format, &text) {
+        Ok(scrape) if format == PageFormat::Text => {
+            return ending::check(&text, &scrape.samples).map(|()| scrape);
+        }
         Ok(scrape) => return Ok(scrape),
         Err(error) => error,
     };
+    size::check_parser_error(&error)?;
     let is_binary = start.bytes().any(|byte| byte < b'\t');
     if start.starts_with("HTTP/") {
         bail!("it begins with the headers of a response; save only the body");
@@ -88,7 +97,7 @@ pub(super) fn ends_with_eof(text: &[u8]) -> bool {
 }
 
 fn parse_as(format: PageFormat, bytes: &[u8]) -> Result<Scrape, SourceError> {
-    let (samples, details) = parse_in_detail(format, bytes)?;
+    let (samples, details) = parse_in_detail(format, bytes, &size::parser_limits())?;
     Ok(Scrape { format, samples, details })
 }
 

@@ -138,6 +138,11 @@ fn a_long_list_says_what_it_leaves_out() {
     assert!(text.ends_with(end), "{text}");
 }
 
+/// Ends `scrape` with a comment, which shows that its last histogram or summary was not cut off.
+fn complete(scrape: &str) -> String {
+    format!("{scrape};# The end.;")
+}
+
 fn histogram(bounds: &str) -> String {
     let buckets = bounds.split(' ').map(|bound| format!("h_bucket{{le=\"{bound}\"}} 0;"));
     format!("# TYPE h histogram;{}h_sum 0;h_count 0", String::from_iter(buckets))
@@ -159,12 +164,12 @@ fn bounds_are_compared_as_numbers() {
             "0.5 1 1048576 +Inf",
             "0.5 1.0 1.048576e+06 +Inf",
             &[concat!(
-                r#"note h: matters only before Prometheus 3: le="1" is now le="1.0", "#,
+                r#"changed h: spelled differently: le="1" is now le="1.0", "#,
                 r#"le="1048576" is now le="1.048576e+06""#
             )],
         ),
     ] {
-        assert_lines(&histogram(old), &histogram(new), expected);
+        assert_lines(&complete(&histogram(old)), &complete(&histogram(new)), expected);
     }
     // Without a type, no Prometheus normalizes the label.
     let expected = [r#"new h_bucket: le="1.0""#, r#"gone h_bucket: le="1""#];
@@ -172,10 +177,96 @@ fn bounds_are_compared_as_numbers() {
 }
 
 #[test]
+fn a_new_type_changes_the_bounds_that_prometheus_3_respells() {
+    let untyped = |bounds| histogram(bounds).replace("# TYPE h histogram;", "");
+    let (typed, change) = ("new h: the type histogram", r#"le="1" is now le="1.0""#);
+    for (bounds, cause) in [
+        ("1 +Inf", "Prometheus 3 respells only a metric with a type"),
+        ("1.0 +Inf", "spelled differently"),
+    ] {
+        let changed = format!("changed h: {cause}: {change}");
+        assert_lines(&untyped("1 +Inf"), &histogram(bounds), &[typed, &changed]);
+    }
+    assert_lines(&untyped("0.5 1.0 +Inf"), &histogram("0.5 1.0 +Inf"), &[typed]);
+}
+
+#[test]
+fn a_scrape_that_was_cut_inside_a_metric_is_refused() {
+    // The orders of `prometheus`, of `prometheus-client`, and of a summary.
+    for samples in [
+        r#"histogram;h_bucket{le="1"} 0;h_bucket{le="+Inf"} 0;h_sum 0;h_count 0;"#,
+        r#"histogram;h_sum 0;h_count 0;h_bucket{le="1"} 0;h_bucket{le="+Inf"} 0;"#,
+        r#"summary;h{quantile="0.5"} 0;h{quantile="0.9"} 0;h_sum 0;h_count 0;"#,
+    ] {
+        let whole = format!("a 1;# HELP h Waits.;# TYPE h {samples}").replace(';', "\n");
+        assert!(diff(&whole, &whole).is_empty());
+        let (in_help, in_samples) = (5..=19, whole.find("\nh").unwrap() + 2..whole.len() - 1);
+        for length in in_help.chain(in_samples) {
+            assert!(Scrape::parse(&whole.as_bytes()[..length]).is_err(), "{}", &whole[..length]);
+        }
+    }
+    let error = Scrape::parse(b"# TYPE h histogram\nh_bucket{le=\"1\"} 0\n").unwrap_err();
+    assert!(
+        error.to_string().starts_with(r#"it ends inside the histogram h, which lacks le="+Inf""#)
+    );
+    // These exporters write no sum for any series.
+    for whole in [
+        r#"# TYPE s summary;s{quantile="0.5"} 0;s_count 0"#,
+        r#"# TYPE h histogram;h_bucket{le="+Inf"} 0;h_count 0;h_bucket{a="b",le="+Inf"} 0;h_count{a="b"} 0"#,
+    ] {
+        assert_lines(whole, whole, &[]);
+    }
+}
+
+#[test]
+fn what_is_past_a_limit_is_refused_as_too_large() {
+    let long = "m".repeat(1_000_000);
+    for (text, expected) in [
+        (format!("{long} 1\n"), "is longer than 2048 bytes"),
+        (format!("m{{{long}=\"x\"}} 1\n"), "is longer than 2048 bytes"),
+        ("\n".repeat(5_000_001), "too large: it has 5,000,001 lines, and the limit is 5,000,000"),
+    ] {
+        let error = Scrape::parse(text.as_bytes()).unwrap_err().to_string();
+        assert!(error.contains(expected) && error.len() < 200, "{error}");
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_scrape_of_three_million_series_is_compared() {
+    let old =
+        String::from_iter((0..3_000_000).map(|id| format!("m{{id=\"{id}\",a=\"1\",b=\"1\"}} 1\n")));
+    assert!(old.len() > 85_000_000);
+    let report = diff(old, "m 1").to_string();
+    assert!(report.ends_with("Differences from 1 metric: 3 gone, 0 changed, 0 new.\n"), "{report}");
+}
+
+#[test]
+fn a_long_report_says_what_it_leaves_out() {
+    let old = String::from_iter((0..10_005).map(|index| format!("m{index} 1\n")));
+    let text = diff(old, "m0 1").to_string();
+    let end =
+        "gone     and 4 more\n\nDifferences from 10,005 metrics: 10,004 gone, 0 changed, 0 new.\n";
+    assert!(text.ends_with(end) && text.lines().count() == 10_003, "{:?}", text.lines().last());
+}
+
+#[test]
+fn the_metrics_about_tachometer_follow_the_result() {
+    let own = "tachometer_series 1\ntachometer_shards 1\n";
+    let also = "The new scrape also has 2 metrics about tachometer itself.\n";
+    let text = diff("a 1", format!("a 1\n{own}")).to_string();
+    assert_eq!(text, format!("No difference in 1 metric.\n{also}"));
+    let text = diff("series 1", own).to_string();
+    assert!(text.starts_with("gone     series: metric") && text.ends_with(also), "{text}");
+    let expected = ["gone z: metric with 1 series", "gone tachometer_shards: metric with 1 series"];
+    assert_lines("a 1;tachometer_shards 1;z 1", "a 1", &expected);
+}
+
+#[test]
 fn a_histogram_has_only_the_samples_that_were_written() {
     let whole = histogram("1 +Inf");
-    let uncounted = whole.replace(";h_count 0", "");
-    assert_lines(&whole, &histogram("1"), &[r#"gone h: le="+Inf""#]);
+    let uncounted = complete(&whole.replace(";h_count 0", ""));
+    assert_lines(&whole, &complete(&histogram("1")), &[r#"gone h: le="+Inf""#]);
     assert_lines(&whole, &uncounted, &["gone h: _count"]);
     assert_lines(&uncounted, &whole, &["new h: _count"]);
 }
@@ -189,8 +280,8 @@ fn a_summary_that_becomes_a_histogram_loses_its_quantiles() {
         r#"gone h: quantile="0.5", quantile="1""#,
     ];
     assert_lines(summary, &histogram("1 +Inf"), &expected);
-    let note = r#"note h: matters only before Prometheus 3: quantile="1" is now quantile="1.0""#;
-    assert_lines(summary, &summary.replace("\"1\"", "\"1.0\""), &[note]);
+    let changed = r#"changed h: spelled differently: quantile="1" is now quantile="1.0""#;
+    assert_lines(summary, &summary.replace("\"1\"", "\"1.0\""), &[changed]);
     assert_lines(summary, &summary.replace("h_sum 0;", ""), &["gone h: _sum"]);
 }
 
@@ -202,14 +293,18 @@ fn open_metrics_is_compared_by_the_names_of_its_samples() {
     assert_lines(text, plain, &[]);
     assert_lines(text, "# TYPE a counter;a_total 1", &[]);
     assert_lines("# TYPE a counter;a 1", plain, &["changed a: probably renamed to a_total"]);
-    assert_lines("# TYPE a counter;a 1", "# TYPE a unknown;a 1;# EOF", &[]);
+    assert_lines("# TYPE a counter;a 1", "# TYPE a counter;a 1;# EOF", &[]);
+    for old in ["# TYPE a counter;a 1", "# TYPE a counter;a 1;# EOF"] {
+        let lost = "changed a: the type counter is now unknown";
+        assert_lines(old, "# TYPE a unknown;a 1;# EOF", &[lost]);
+    }
     assert_lines("# TYPE b_info gauge;b_info 1", "# TYPE b info;b_info 1;# EOF", &[]);
 
     let lines = "_created lines of 1 metric, such as a_total";
     let cost = "Prometheus stores each as a series; `created = false` omits them";
     assert_lines(text, created, &[&format!("new {lines}: {cost}")]);
     assert_lines(created, plain, &[&format!("gone {lines}")]);
-    assert_lines(created, text, &[&format!("note {lines}: the new scrape's format has none")]);
+    assert_lines(created, text, &[&format!("gone {lines}: the new scrape's format has none")]);
     let with_gauge = format!("{text};# TYPE a_created gauge;a_created 5");
     assert_lines(&with_gauge, created, &[]);
     assert_lines(created, &with_gauge, &[]);
@@ -222,7 +317,7 @@ fn a_metric_that_is_only_named_like_created_lines_is_compared() {
     let lines = "_created lines of 1 metric, such as a_total";
     let cost = "Prometheus stores each as a series; `created = false` omits them";
     let (gained, lost) =
-        (format!("new {lines}: {cost}"), format!("note {lines}: the new scrape's format has none"));
+        (format!("new {lines}: {cost}"), format!("gone {lines}: the new scrape's format has none"));
     for (kind, labels) in [("counter", ""), ("gauge", "{kind=\"web\"}")] {
         let text =
             format!("# TYPE a_total counter;a_total 1;# TYPE a_created {kind};a_created{labels} 5");
@@ -232,14 +327,13 @@ fn a_metric_that_is_only_named_like_created_lines_is_compared() {
 }
 
 #[test]
-fn the_format_explains_a_lost_type_only_for_the_name_that_it_has_there() {
-    let [plain, suffixed] = ["a", "a_total"].map(|name| format!("# TYPE {name} counter;{name} 1"));
-    assert_lines(&suffixed, "a 1;# EOF", &["changed a_total: probably renamed to a"]);
-    assert_lines(
-        &plain,
-        "a_total 1;# EOF",
-        &["changed a: probably renamed to a_total", "changed a: the type counter is now unknown"],
-    );
+fn a_renamed_counter_can_also_lose_its_type() {
+    for (old, new) in [("a_total", "a"), ("a", "a_total")] {
+        let renamed = format!("changed {old}: probably renamed to {new}");
+        let lost = format!("changed {old}: the type counter is now unknown");
+        let scrapes = (format!("# TYPE {old} counter;{old} 1"), format!("{new} 1;# EOF"));
+        assert_lines(&scrapes.0, &scrapes.1, &[&renamed, &lost]);
+    }
 }
 
 #[test]
@@ -288,7 +382,7 @@ fn random_series(random: &mut Random) -> BTreeSet<String> {
 fn a_report_is_breaking_exactly_if_a_series_is_gone() {
     let text = |lines: &BTreeSet<String>| {
         let samples = String::from_iter(lines.iter().map(|line| format!("{line} 0\n")));
-        format!("# TYPE h histogram\n# TYPE s summary\n{samples}")
+        format!("# TYPE h histogram\n# TYPE s summary\n{samples}# The end.\n")
     };
     let (mut random, mut outcomes) = (Random::new(1), [0; 2]);
     for _ in 0..3_000 {
@@ -326,7 +420,10 @@ fn every_format_of_a_snapshot_has_the_same_series() {
     registry.info("build_info", "The build.", [("version", "1")]).unwrap();
     registry.state_set::<Role>("role", "The role.").unwrap().set(Role::Leader);
     registry.metric("score", "Scores.").float_histogram(&[-1.0, 0.1 + 0.2]).unwrap().record(-5.0);
-    registry.summary("lag", "Lags.", SummarySettings::new()).unwrap().record(1.0);
+    registry
+        .summary("lag", "Lags.", SummarySettings::new().quantiles(&[0.5, 0.99]))
+        .unwrap()
+        .record(1.0);
     let engine = manual_engine(&registry);
     let scrapes = in_every_format(&engine);
     registry
@@ -340,11 +437,22 @@ fn every_format_of_a_snapshot_has_the_same_series() {
     for (old, with_more) in scrapes.iter().zip(&larger) {
         assert!(diff(old, old).is_empty());
         for new in &scrapes {
-            let report = diff(old, new);
-            assert!(!report.is_breaking(), "{report}");
-            let report = diff(with_more, new).to_string();
-            let end = "gone     size: the label of\n\n";
-            assert!(report.contains(end) && report.contains(": 1 gone, 0 changed"), "{report}");
+            // OpenMetrics forbids these types for such a name and such bounds.
+            let lost_types = [
+                "changed  drops: the type counter is now unknown",
+                "changed  score: the type histogram is now unknown",
+            ];
+            let lost_types = if *new == scrapes[1] && old != new { &lost_types[..] } else { &[] };
+            let breaking = |old: &[u8]| {
+                let report = diff(old, new).to_string();
+                let lines = report.lines().filter(|line| line.starts_with(['c', 'g']));
+                Vec::from_iter(lines.map(str::to_owned))
+            };
+            assert_eq!(breaking(old), lost_types);
+            assert_eq!(
+                breaking(with_more),
+                [lost_types, &["gone     size: the label of"]].concat()
+            );
         }
     }
 }
@@ -441,7 +549,7 @@ fn the_command_prints_the_example_of_the_manual() {
         histogram("1.0 +Inf")
     );
     for (name, text) in [("old.txt", old), ("new.txt", new)] {
-        let text = text + ";lag_seconds_count 1";
+        let text = complete(&(text + ";lag_seconds_count 1"));
         let text = text.replace(";h_", ";batch_size_").replace(" h ", " batch_size ");
         std::fs::write(folder.path().join(name), text.replace(';', "\n")).unwrap();
     }

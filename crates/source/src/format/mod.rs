@@ -34,12 +34,14 @@ pub(super) fn parse(
 
 /// Like [`Samples::parse`], but also returns the [`Details`] of a text format. A histogram in such
 /// a format has only the buckets that were written, in any order, and a missing count is NaN.
+/// `limits` sets the memory that the samples may use, as in a poll.
 pub fn parse_in_detail(
     format: PageFormat,
     input: &[u8],
+    limits: &PollLimits,
 ) -> Result<(Samples, Details), SourceError> {
     let mut details = Details::default();
-    let samples = parse_leniently(format, input, None, Some(&mut details))?;
+    let samples = parse_leniently(format, input, Some(limits), Some(&mut details))?;
     Ok((require_valid(samples)?, details))
 }
 
