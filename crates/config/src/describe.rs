@@ -182,8 +182,8 @@ impl Config {
             ));
         }
 
-        if !formats.created {
-            lines.push("formats: OpenMetrics without `_created` lines".to_owned());
+        if formats.created {
+            lines.push("formats: OpenMetrics with `_created` lines".to_owned());
         }
         if let Some(latency) = rules.expected_latency {
             lines.push(format!("rules: Raft clients expect a response within {latency}"));

@@ -140,9 +140,9 @@ fn rules_in_code_are_rejected_without_a_history() {
 
 #[test]
 fn config_check_describes_the_process_wide_sections() {
-    let text = "budget.memory = '64MiB'\nqueries.max_samples = 1234\nformats.created = false";
+    let text = "budget.memory = '64MiB'\nqueries.max_samples = 1234\nformats.created = true";
     let (_, description) = Config::check_file(config_file("described", text)).unwrap();
-    for part in ["budget: at most 67108864 bytes", " 1234 samples", "without `_created`"] {
+    for part in ["budget: at most 67108864 bytes", " 1234 samples", "with `_created`"] {
         assert!(description.contains(part), "{description}");
     }
 }
