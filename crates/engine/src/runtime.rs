@@ -13,6 +13,7 @@ pub use crate::aggregate::self_metrics::{
 pub use crate::aggregate::subscribe::Subscriber;
 pub use crate::peaks::configure_peaks;
 pub use crate::registry::{is_registered, registry_age, registry_id};
+pub use crate::time::clock::drop_counter;
 pub use crate::time::engine_clock::{SystemClock, unix_now};
 pub use crate::worst::{
     ActiveAlerts, DEFAULT_WORST_HANDOVER, DEFAULT_WORST_HOLD, Urgency, configure_worst,

@@ -2,6 +2,7 @@
 
 mod allocations;
 mod bodies;
+mod clock_change;
 mod exemplars;
 #[cfg(unix)]
 mod forked;

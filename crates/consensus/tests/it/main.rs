@@ -1,6 +1,7 @@
 //! Integration tests of `tachometer-consensus`.
 
 mod bft;
+mod clock_change;
 mod consensus;
 mod layers;
 mod many_groups;

@@ -352,6 +352,12 @@ impl Core {
                            which is slower; allow membarrier() in the sandbox to avoid that";
             log_message(Level::Warn, message);
         }
+        if let Some(message) = clock::take_failure_message() {
+            log_message(Level::Warn, message);
+        }
+        if clock::has_counter_failed() {
+            SelfMetrics::replace_clock_in_info(&self.registry);
+        }
         if locks::take_fork_timeout() {
             let message = "fork() stopped waiting for a background thread to start or end: the child \
                            may hang if it starts a thread; avoid forking while a library is being loaded";

@@ -110,6 +110,24 @@ impl BundleField for Info {
     }
 }
 
+impl SelfMetrics {
+    /// If `registry` has a `tachometer_info` that names the CPU's counter, replaces it with one that
+    /// names the clock in use.
+    pub(crate) fn replace_clock_in_info(registry: &Registry) {
+        const NAME: &str = "tachometer_info";
+        for mode in [barrier::Mode::Membarrier, barrier::Mode::Fence] {
+            let version = env!("CARGO_PKG_VERSION");
+            let labels = |clock| [("barrier", mode.name()), ("clock", clock), ("version", version)];
+            if registry.unregister_series(NAME, &labels(clock::COUNTER_NAME))
+                && let Some(info) = Self::declaration().series.iter().find(|it| it.name() == "info")
+            {
+                // This fails only at the limit on series, which is reported where it is reached.
+                let _ = registry.info(NAME, info.help(), labels(clock::name()));
+            }
+        }
+    }
+}
+
 /// The process-wide statistics. A type cannot be generic over an enum value, so
 /// [`StatisticCounter`] takes an index.
 const STATISTICS: [Statistic; 4] = [OverflowRecords, OverflowSeries, DroppedExemplars, LostRecords];

@@ -9,20 +9,27 @@
 //! 1 ppm within seconds. No serializing instruction is used, so out-of-order execution may shift a
 //! timestamp by a few dozen cycles.
 //!
-//! The two clocks diverge if a machine is suspended or paused, because only the counter keeps
-//! running. The counter may also reset when a machine migrates. Averaging over such an event would
-//! leave the rate wrong for a long time, so a sudden change is rejected and the measurement
-//! restarts ([`Calibration::update`]).
+//! The counter can fail: the operating system may find it unstable, and it may jump or reset when a
+//! machine is suspended or migrates. A reading is therefore used as it is only if its high bits, its
+//! *window*, are those of the last comparison with the system clock. Otherwise the reader compares the
+//! clocks again, which happens every second or two. If they disagree, the [`Timeline`] continues on the
+//! system clock, in the same ticks. A jump that stays within a window is found at the next comparison,
+//! so only the stamps in between are wrong, and by less than a window.
+//!
+//! A jump that is too small to count as a failure would still spoil the measured rate for a long time,
+//! so a sudden change is rejected and the measurement restarts ([`Calibration::update`]).
 
+use super::timeline::{Failure, Reading, Timeline};
 use std::sync::Mutex;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::time::Duration;
-use tachometer_kernel::time::Instant;
+use tachometer_kernel::monotonic;
 
 /// A reading of the clock that timers use. It is a single word, so a request can carry it from
 /// where it starts to where it ends.
 ///
-/// It is meaningful only in the process that took it.
+/// It is meaningful only in the process that took it. There it keeps its meaning even if the CPU's
+/// counter fails and timers switch to the system clock.
 ///
 /// ```
 /// use tachometer::{Histogram, Stamp, Unit};
@@ -69,22 +76,67 @@ impl Stamp {
 
 /// Nanoseconds per tick, times 2³². Zero until the clock is calibrated.
 static RATE: AtomicU64 = AtomicU64::new(0);
-/// A rate of one nanosecond per tick, which means that the system clock is in use.
+/// A rate of one nanosecond per tick, which means that ticks are those of the system clock.
 const SYSTEM_CLOCK_RATE: u64 = 1 << 32;
 /// The duration of the initial calibration.
 const INITIAL_MEASUREMENT: Duration = Duration::from_millis(2);
 /// The minimum duration of each later measurement.
 const MIN_MEASUREMENT: Duration = Duration::from_millis(100);
 
+/// The window in which the counter last agreed with the system clock. The counter must not be read
+/// while this is negative. Relaxed: it publishes no other data.
+static WINDOW: AtomicI64 = AtomicI64::new(NOT_OPENED);
+const NOT_OPENED: i64 = -1;
+/// The window never opens again.
+const CLOSED: i64 = -2;
+/// The low bits of the counter, which do not belong to its window. ARM's can tick at only 24 MHz.
+const WINDOW_BITS: u32 = if cfg!(target_arch = "x86_64") { 32 } else { 26 };
+
+static TIMELINE: Timeline = Timeline::new();
+
+/// The name of the CPU's counter, for the engine's status.
+pub(crate) const COUNTER_NAME: &str = if cfg!(target_arch = "aarch64") { "cntvct" } else { "tsc" };
+
 /// Returns a timestamp, in ticks since an arbitrary origin.
 #[inline(always)]
 pub(crate) fn ticks() -> u64 {
-    // Relaxed: the rate publishes no other data.
-    match RATE.load(Ordering::Relaxed) {
-        0 => calibrate_and_read(),
-        SYSTEM_CLOCK_RATE => system_ns(),
-        _ => read_counter(),
+    let window = WINDOW.load(Ordering::Relaxed);
+    if window >= 0 {
+        let (ticks, its_window) = read_counter_and_window();
+        if its_window == window as u64 {
+            return ticks;
+        }
     }
+    ticks_outside_window()
+}
+
+#[cold]
+#[inline(never)]
+fn ticks_outside_window() -> u64 {
+    // Acquire: pairs with `calibrate`, so that the timeline has its rate.
+    match RATE.load(Ordering::Acquire) {
+        0 => {
+            calibrate();
+            ticks_outside_window()
+        }
+        SYSTEM_CLOCK_RATE => system_ns(),
+        _ => check_counter().unwrap_or_else(|| TIMELINE.ticks_at(monotonic().as_nanos() as u64)),
+    }
+}
+
+/// Compares the counter with the system clock. If they agree, moves the window and returns the counter.
+fn check_counter() -> Option<u64> {
+    let counter = TIMELINE.compare(read_both_clocks);
+    let window = counter.map_or(CLOSED, |counter| (counter >> WINDOW_BITS) as i64);
+    let change = |last| (last != CLOSED && last != window).then_some(window);
+    let _ = WINDOW.fetch_update(Ordering::Relaxed, Ordering::Relaxed, change);
+    if counter.is_none() {
+        // The timeline's ticks now have exactly its own rate. Release: as in `calibrate`.
+        let rate = TIMELINE.rate();
+        let change = |last| (last != SYSTEM_CLOCK_RATE && last != rate).then_some(rate);
+        let _ = RATE.fetch_update(Ordering::Release, Ordering::Relaxed, change);
+    }
+    counter
 }
 
 /// Nanoseconds from `start` to now; zero if the counter went backwards, as it can when a thread
@@ -106,22 +158,44 @@ fn to_ns(ticks: u64) -> u64 {
     ((ticks as u128 * RATE.load(Ordering::Relaxed) as u128) >> 32) as u64
 }
 
-#[cold]
-#[inline(never)]
-fn calibrate_and_read() -> u64 {
-    calibrate();
-    ticks()
-}
-
 /// The name of the clock in use, for the engine's status.
 pub(crate) fn name() -> &'static str {
-    let counter_name = if cfg!(target_arch = "aarch64") { "cntvct" } else { "tsc" };
-    if counter_is_usable() { counter_name } else { "system" }
+    if uses_counter() { COUNTER_NAME } else { "system" }
+}
+
+fn uses_counter() -> bool {
+    // Relaxed: no other data is read.
+    RATE.load(Ordering::Relaxed) != SYSTEM_CLOCK_RATE
+        && counter_is_usable()
+        && !has_counter_failed()
+}
+
+/// Whether timers have used the counter, and have had to switch to the system clock.
+pub(crate) fn has_counter_failed() -> bool {
+    TIMELINE.failure().is_some()
+}
+
+/// Returns a message about the counter's failure, once in the process. The thread that finds a failure
+/// cannot log it, because it may be inside the allocator.
+pub(crate) fn take_failure_message() -> Option<String> {
+    static IS_TAKEN: AtomicBool = AtomicBool::new(false);
+    let cause = match TIMELINE.failure()? {
+        Failure::Jumped => "has jumped, as it can when a machine is suspended or migrates",
+        Failure::Dropped => "is no longer trusted by the operating system",
+    };
+    // Relaxed: the flag publishes no other data.
+    (!IS_TAKEN.swap(true, Ordering::Relaxed)).then(|| {
+        format!(
+            "the CPU's counter ({COUNTER_NAME}) {cause}: timers continue on the system clock, which \
+             is slower to read"
+        )
+    })
 }
 
 /// Measures the rate unless it is already known.
 pub(crate) fn calibrate() {
-    if RATE.load(Ordering::Relaxed) != 0 {
+    // Acquire: pairs with the store below.
+    if RATE.load(Ordering::Acquire) != 0 {
         return;
     }
     if !counter_is_usable() {
@@ -130,28 +204,29 @@ pub(crate) fn calibrate() {
     }
     // No lock is needed: threads may race here, and any of their results is good enough.
     let first = read_both_clocks();
-    while first.instant.elapsed() < INITIAL_MEASUREMENT {
+    while monotonic() < Duration::from_nanos(first.system_ns) + INITIAL_MEASUREMENT {
         std::hint::spin_loop();
     }
-    // If the counter did not advance, use a placeholder that the next measurement corrects.
-    let rate = rate(first, read_both_clocks()).unwrap_or(SYSTEM_CLOCK_RATE + 1);
-    // Relaxed: the rate publishes no other data.
-    let _ = RATE.compare_exchange(0, rate, Ordering::Relaxed, Ordering::Relaxed);
+    // If the counter did not advance, use a placeholder. The next comparison finds the failure.
+    TIMELINE.set_rate(rate(first, read_both_clocks()).unwrap_or(SYSTEM_CLOCK_RATE + 1));
+    // Release: publishes the timeline's rate to the threads that compare the clocks.
+    let _ = RATE.compare_exchange(0, TIMELINE.rate(), Ordering::Release, Ordering::Relaxed);
+    // Open the window, so that the first timer takes the fast path.
+    check_counter();
 }
 
 /// Refines the rate over the whole time since the first measurement. An engine's thread calls this
-/// after each periodic snapshot.
+/// after each periodic snapshot, having [calibrated](calibrate) the clock.
 pub(crate) fn refine_rate() {
     static CALIBRATION: Mutex<Option<Calibration>> = Mutex::new(None);
     static CALLS: AtomicU64 = AtomicU64::new(1);
-    if !counter_is_usable() {
+    if !uses_counter() || check_counter().is_none() {
         return;
     }
     // The operating system may find the counter unstable at any time, so check again on every 64th
-    // call, and switch to the system clock if necessary. Timers that are running during the switch
-    // measure zero. Relaxed: `CALLS` publishes no other data.
+    // call. Relaxed: `CALLS` publishes no other data.
     if CALLS.fetch_add(1, Ordering::Relaxed).is_multiple_of(64) && !os_trusts_counter() {
-        return use_system_clock();
+        return drop_counter();
     }
     // Skip this round if another engine's thread holds the lock, or held it when this process was
     // forked.
@@ -166,18 +241,23 @@ pub(crate) fn refine_rate() {
     }
 }
 
-/// Switches to the system clock for the rest of the process's life.
-pub(super) fn use_system_clock() {
-    // Relaxed: neither value publishes other data.
-    COUNTER_STATUS.store(UNUSABLE, Ordering::Relaxed);
-    RATE.store(SYSTEM_CLOCK_RATE, Ordering::Relaxed);
+/// Makes timers continue on the system clock, as they do when the operating system drops the CPU's
+/// counter. Stamps keep their meaning. Does nothing if timers do not use the counter.
+pub fn drop_counter() {
+    calibrate();
+    if uses_counter() && check_counter().is_some() {
+        TIMELINE.fail(Failure::Dropped);
+        // This closes the window.
+        check_counter();
+    }
 }
 
-/// A simultaneous reading of both clocks.
-#[derive(Clone, Copy, Debug)]
-struct Reading {
-    counter: u64,
-    instant: Instant,
+/// Makes ticks the nanoseconds of the system clock, or of the clock that replaces it on a thread, for the
+/// rest of the process's life. A replacement has its own origin, so earlier stamps lose their meaning.
+pub(super) fn use_system_clock() {
+    // Relaxed: neither value publishes other data.
+    RATE.store(SYSTEM_CLOCK_RATE, Ordering::Relaxed);
+    WINDOW.store(CLOSED, Ordering::Relaxed);
 }
 
 /// The state of the rate measurement.
@@ -203,7 +283,8 @@ impl Calibration {
     /// differs from `current_rate` by more than 0.1%, either a clock has jumped or `current_rate`
     /// is wrong. The measurement then restarts, and its next result is accepted.
     fn update(&mut self, now: Reading, current_rate: u64) -> u64 {
-        if now.instant.saturating_duration_since(self.last.instant) < MIN_MEASUREMENT {
+        if Duration::from_nanos(now.system_ns.saturating_sub(self.last.system_ns)) < MIN_MEASUREMENT
+        {
             return current_rate;
         }
         let recent = rate(self.last, now);
@@ -222,12 +303,12 @@ impl Calibration {
 /// Returns the rate between two readings, or `None` if the counter did not advance.
 fn rate(from: Reading, to: Reading) -> Option<u64> {
     let ticks = to.counter.wrapping_sub(from.counter);
-    let span = to.instant.saturating_duration_since(from.instant);
+    let span_ns = to.system_ns.saturating_sub(from.system_ns);
     // A huge difference means that the subtraction wrapped, because the counter went backwards.
     if ticks == 0 || ticks >= 1 << 62 {
         return None;
     }
-    let rate = ((span.as_nanos() << 32) / u128::from(ticks)) as u64;
+    let rate = ((u128::from(span_ns) << 32) / u128::from(ticks)) as u64;
     // Avoid the sentinel values, zero and `SYSTEM_CLOCK_RATE`.
     Some(if rate == SYSTEM_CLOCK_RATE { SYSTEM_CLOCK_RATE + 1 } else { rate.max(1) })
 }
@@ -237,9 +318,9 @@ fn rate(from: Reading, to: Reading) -> Option<u64> {
 fn read_both_clocks() -> Reading {
     let sample = |_| {
         let before = read_counter();
-        let instant = Instant::now();
+        let system_ns = monotonic().as_nanos() as u64;
         let ticks_taken = read_counter().wrapping_sub(before);
-        (ticks_taken, Reading { counter: before.wrapping_add(ticks_taken / 2), instant })
+        (ticks_taken, Reading { counter: before.wrapping_add(ticks_taken / 2), system_ns })
     };
     (0..8).map(sample).min_by_key(|(ticks_taken, _)| *ticks_taken).expect("eight readings").1
 }
@@ -251,11 +332,30 @@ fn system_ns() -> u64 {
     super::timer_clock::TimerInstant::now().0.as_nanos() as u64 + 1
 }
 
+#[cfg(all(target_arch = "x86_64", not(tachometer_portable), not(miri)))]
+#[inline(always)]
+fn read_counter_and_window() -> (u64, u64) {
+    let (low, high): (u64, u64);
+    // Unlike the intrinsic, this keeps the high half in its register, which saves a copy and a shift.
+    // SAFETY: every x86-64 CPU has the instruction, and `counter_is_usable` has checked that this
+    // process may use it.
+    unsafe {
+        core::arch::asm!("rdtsc", out("rax") low, out("rdx") high, options(nostack, preserves_flags))
+    };
+    (high << WINDOW_BITS | low, high)
+}
+
+#[cfg(not(all(target_arch = "x86_64", not(tachometer_portable), not(miri))))]
+#[inline(always)]
+fn read_counter_and_window() -> (u64, u64) {
+    let ticks = read_counter();
+    (ticks, ticks >> WINDOW_BITS)
+}
+
 #[cfg(all(target_arch = "x86_64", not(tachometer_portable)))]
 #[inline(always)]
 fn read_counter() -> u64 {
-    // SAFETY: every x86-64 CPU has the instruction, and `counter_is_usable` has checked that this
-    // process may use it.
+    // SAFETY: as for `read_counter_and_window`.
     unsafe { core::arch::x86_64::_rdtsc() }
 }
 
@@ -344,6 +444,7 @@ fn has_counter(names: &[u8]) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::time::Instant;
 
     #[test]
     fn a_span_agrees_with_the_system_clock() {
@@ -369,7 +470,7 @@ mod tests {
         seconds: usize,
     ) -> Vec<bool> {
         let run_one_second = |_| {
-            now.instant += Duration::from_secs(1);
+            now.system_ns += 1_000_000_000;
             now.counter = now.counter.wrapping_add(3_000_000_000);
             *rate = calibration.update(*now, *rate);
             rate.abs_diff((1 << 32) / 3) < 10
@@ -379,7 +480,7 @@ mod tests {
 
     #[test]
     fn the_rate_survives_clock_jumps() {
-        let mut now = Reading { counter: 5, instant: Instant::now() };
+        let mut now = Reading { counter: 5, system_ns: 0 };
         let (mut calibration, mut rate) = (Calibration::new(now), 0);
         assert_eq!(run(&mut calibration, &mut now, &mut rate, 100), [true; 100]);
         // The counter jumps while the system clock does not. This happens if the machine is
