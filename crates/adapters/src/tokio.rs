@@ -20,14 +20,21 @@
 //! | `tokio_worker_parks_total{worker}` | How often a worker parked because it had no work |
 //!
 //! The values are read once before each snapshot, which costs a few loads per worker. The series
-//! are sums over all runtimes that were registered in one [scope](Registry::scope), including those
-//! that have shut down. To tell runtimes apart, or to unregister one, give each its own scope.
+//! are sums over all runtimes that were registered in one [scope](Registry::scope). To tell runtimes
+//! apart, or to unregister one, give each its own scope.
+//!
+//! A runtime that has shut down leaves the gauges and is released, and the counters keep what it has
+//! added. tokio does not report a shutdown, so each snapshot spawns an empty task on a runtime that has
+//! no tasks, to see whether it is accepted.
 
+use std::pin::Pin;
 use std::sync::Arc;
-use tachometer_engine::adapter::{attached, copied_counter, had_snapshot};
+use std::task::{Context, Poll, Waker};
+use tachometer_engine::adapter::{attached, copied_counter, forks, had_snapshot};
 use tachometer_engine::{Counter, Error, Registry, Unit};
 use tachometer_support::sync::ForkLock;
-use tokio::runtime::{Handle, Id, RuntimeMetrics};
+use tokio::runtime::Handle;
+use tokio::task::JoinHandle;
 
 /// Registers the metrics of the runtime that `handle` belongs to. Registering it again in the same
 /// scope does nothing.
@@ -38,24 +45,131 @@ use tokio::runtime::{Handle, Id, RuntimeMetrics};
 pub fn register(registry: &Registry, handle: &Handle) -> Result<(), Error> {
     // `attached` returns the one value of this type that the registry's scope stores.
     let registered = attached(registry, "", RegisteredRuntimes::default);
-    let mut ids = registered.ids.lock();
-    if !ids.contains(&handle.id()) {
-        add_collector(registry, handle, registered.metrics.clone())?;
-        registered.metrics.lock().push(handle.metrics());
-        ids.push(handle.id());
+    let mut has_collector = registered.has_collector.lock();
+    if registered.runtimes.lock().iter().any(|runtime| runtime.handle.id() == handle.id()) {
+        return Ok(());
     }
+    if !*has_collector {
+        add_collector(registry, registered.runtimes.clone())?;
+        *has_collector = true;
+    }
+    let runtime = Runtime::register(registry, handle)?;
+    let mut runtimes = registered.runtimes.lock();
+    // Without an engine, no snapshot would release the runtimes that have ended.
+    runtimes.retain_mut(|runtime| runtime.read().is_some());
+    runtimes.push(runtime);
     Ok(())
 }
 
 /// The runtimes that are read for one scope of a registry.
 #[derive(Default)]
 struct RegisteredRuntimes {
-    ids: ForkLock<Vec<Id>>,
+    /// Its lock is held for a whole registration.
+    has_collector: ForkLock<bool>,
     /// Has its own lock, so that a snapshot does not wait for a registration.
-    metrics: SharedMetrics,
+    runtimes: Arc<ForkLock<Vec<Runtime>>>,
 }
 
-type SharedMetrics = Arc<ForkLock<Vec<RuntimeMetrics>>>;
+/// Registers the gauges, and a callback that reads `runtimes` before each snapshot.
+fn add_collector(registry: &Registry, runtimes: Arc<ForkLock<Vec<Runtime>>>) -> Result<(), Error> {
+    let workers = registry.gauge("tokio_workers", "Worker threads.")?;
+    let tasks =
+        registry.gauge("tokio_alive_tasks", "Tasks that were spawned and have not finished.")?;
+    let queued = registry
+        .gauge("tokio_global_queue_depth", "Tasks waiting in the queue that all workers share.")?;
+    registry.before_snapshots(move || {
+        let mut total = Load::default();
+        runtimes.lock().retain_mut(|runtime| {
+            let Some(load) = runtime.read() else { return false };
+            total.workers += load.workers;
+            total.tasks += load.tasks;
+            total.queued += load.queued;
+            true
+        });
+        workers.set(total.workers as f64);
+        tasks.set(total.tasks as f64);
+        queued.set(total.queued as f64);
+    });
+    Ok(())
+}
+
+/// The values of the gauges.
+#[derive(Default)]
+struct Load {
+    workers: usize,
+    tasks: usize,
+    queued: usize,
+}
+
+struct Runtime {
+    /// This keeps the runtime's descriptors open, even after its shutdown.
+    handle: Handle,
+    /// The busy time and the parks of each worker.
+    totals: Vec<[MirroredCounter; 2]>,
+    /// An empty task that has not run yet. A shutdown cancels it.
+    probe: Option<JoinHandle<()>>,
+    /// The value of [`forks`] in the process that has registered the runtime.
+    forks: u64,
+}
+
+impl Runtime {
+    fn register(registry: &Registry, handle: &Handle) -> Result<Runtime, Error> {
+        let metrics = handle.metrics();
+        let is_late = had_snapshot(registry);
+        let mut totals = Vec::new();
+        for worker in 0..metrics.num_workers() {
+            let metric =
+                |name, help| registry.metric(name, help).label("worker", worker.to_string());
+            let busy = metric(
+                "tokio_worker_busy_seconds_total",
+                "Time that a worker spent running tasks.",
+            );
+            let parks = metric("tokio_worker_parks_total", "Times that a worker parked.");
+            let busy_ns = u64::try_from(metrics.worker_total_busy_duration(worker).as_nanos());
+            let counters = [
+                copied_counter(busy.unit(Unit::Nanoseconds), busy_ns.ok().filter(|_| is_late))?,
+                copied_counter(parks, is_late.then(|| metrics.worker_park_count(worker)))?,
+            ];
+            totals.push(counters.map(|counter| MirroredCounter { counter, previous_total: 0 }));
+        }
+        Ok(Runtime { handle: handle.clone(), totals, probe: None, forks: forks() })
+    }
+
+    /// Updates the counters, and returns the runtime's load, or `None` if it has shut down.
+    fn read(&mut self) -> Option<Load> {
+        let metrics = self.handle.metrics();
+        for (worker, [busy, parks]) in self.totals.iter_mut().enumerate() {
+            let nanoseconds = metrics.worker_total_busy_duration(worker).as_nanos();
+            busy.advance_to(u64::try_from(nanoseconds).unwrap_or(u64::MAX));
+            parks.advance_to(metrics.worker_park_count(worker));
+        }
+        if self.is_probe_cancelled() {
+            return None;
+        }
+        let probes = usize::from(self.probe.is_some());
+        let load = Load {
+            workers: metrics.num_workers(),
+            tasks: metrics.num_alive_tasks().saturating_sub(probes),
+            queued: metrics.global_queue_depth().saturating_sub(probes),
+        };
+        // A task that never ends would tell of the shutdown too, but the application may be waiting for
+        // its runtime to have no tasks. In a forked child, a lost thread may hold the runtime's locks.
+        if load.tasks == 0 && self.probe.is_none() && self.forks == forks() {
+            self.probe = Some(self.handle.spawn(async {}));
+        }
+        (!self.is_probe_cancelled()).then_some(load)
+    }
+
+    /// Forgets the probe if it has ended, and returns whether a shutdown has cancelled it.
+    fn is_probe_cancelled(&mut self) -> bool {
+        let Some(probe) = &mut self.probe else { return false };
+        let polled = Pin::new(probe).poll(&mut Context::from_waker(Waker::noop()));
+        if polled.is_ready() {
+            self.probe = None;
+        }
+        matches!(polled, Poll::Ready(Err(_)))
+    }
+}
 
 /// A counter that mirrors a cumulative total that the runtime reports.
 struct MirroredCounter {
@@ -69,50 +183,4 @@ impl MirroredCounter {
         self.counter.add(total.saturating_sub(self.previous_total));
         self.previous_total = total;
     }
-}
-
-/// Registers the series, and a callback that updates them before each snapshot. The callback of the
-/// first of the scope's `runtimes` sets the gauges for all of them.
-fn add_collector(
-    registry: &Registry,
-    handle: &Handle,
-    runtimes: SharedMetrics,
-) -> Result<(), Error> {
-    let workers = registry.gauge("tokio_workers", "Worker threads.")?;
-    let tasks =
-        registry.gauge("tokio_alive_tasks", "Tasks that were spawned and have not finished.")?;
-    let queued = registry
-        .gauge("tokio_global_queue_depth", "Tasks waiting in the queue that all workers share.")?;
-    let metrics = handle.metrics();
-    let is_late = had_snapshot(registry);
-    let mut totals = Vec::new();
-    for worker in 0..metrics.num_workers() {
-        let metric = |name, help| registry.metric(name, help).label("worker", worker.to_string());
-        let busy =
-            metric("tokio_worker_busy_seconds_total", "Time that a worker spent running tasks.");
-        let parks = metric("tokio_worker_parks_total", "Times that a worker parked.");
-        let busy_ns = u64::try_from(metrics.worker_total_busy_duration(worker).as_nanos());
-        let counters = [
-            copied_counter(busy.unit(Unit::Nanoseconds), busy_ns.ok().filter(|_| is_late))?,
-            copied_counter(parks, is_late.then(|| metrics.worker_park_count(worker)))?,
-        ];
-        totals.push(counters.map(|counter| MirroredCounter { counter, previous_total: 0 }));
-    }
-    let totals = ForkLock::new(totals);
-    let is_first = runtimes.lock().is_empty();
-    registry.before_snapshots(move || {
-        if is_first {
-            let runtimes = runtimes.lock();
-            let sum = |read: fn(&RuntimeMetrics) -> usize| runtimes.iter().map(read).sum::<usize>();
-            workers.set(sum(RuntimeMetrics::num_workers) as f64);
-            tasks.set(sum(RuntimeMetrics::num_alive_tasks) as f64);
-            queued.set(sum(RuntimeMetrics::global_queue_depth) as f64);
-        }
-        for (worker, [busy, parks]) in totals.lock().iter_mut().enumerate() {
-            let nanoseconds = metrics.worker_total_busy_duration(worker).as_nanos();
-            busy.advance_to(u64::try_from(nanoseconds).unwrap_or(u64::MAX));
-            parks.advance_to(metrics.worker_park_count(worker));
-        }
-    });
-    Ok(())
 }

@@ -52,9 +52,52 @@ fn tasks_and_workers_are_counted() {
         (text_format::value(&samples, "tokio_alive_tasks", &[]) == Some("0")).then_some(samples)
     });
     assert!(text_format::value(&samples, "tokio_worker_parks_total", &[("worker", "1")]).is_some());
-    // A runtime that has shut down can still be read.
     drop(runtime);
-    engine.refresh();
+    let ended = engine.refresh();
+    assert_eq!(ended.gauge("tokio_workers"), Ok(0.0));
+    assert!(busy_time(&ended) >= busy && busy_time(&engine.refresh()) == busy_time(&ended));
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn runtimes_that_have_ended_keep_no_files_and_no_workers() {
+    test_support::run_isolated(|| {
+        let registry = Registry::new();
+        let engine = manual_engine(&registry);
+        let open_files = || std::fs::read_dir("/proc/self/fd").unwrap().count();
+        let start = || {
+            let mut builder = tokio::runtime::Builder::new_multi_thread();
+            let runtime = builder.worker_threads(2).enable_io().build().unwrap();
+            facade::tokio::register(&registry, runtime.handle()).unwrap();
+            runtime
+        };
+        let first = start();
+        let before = open_files();
+        drop(first);
+        for _ in 0..10 {
+            drop(start());
+        }
+        let _last = start();
+        assert_eq!(open_files(), before);
+        assert_eq!(engine.refresh().gauge("tokio_workers"), Ok(2.0));
+    });
+}
+
+#[test]
+fn an_idle_runtime_has_no_tasks_until_it_ends() {
+    let registry = Registry::new();
+    let engine = manual_engine(&registry);
+    let gauges = || {
+        let now = engine.refresh();
+        let names = ["tokio_workers", "tokio_alive_tasks", "tokio_global_queue_depth"];
+        names.map(|name| now.gauge(name).unwrap())
+    };
+    // Nothing drives this runtime, so it never runs the task that looks for its shutdown.
+    let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
+    facade::tokio::register(&registry, runtime.handle()).unwrap();
+    assert_eq!([gauges(), gauges(), gauges()], [[1.0, 0.0, 0.0]; 3]);
+    drop(runtime);
+    assert_eq!(gauges(), [0.0; 3]);
 }
 
 #[test]
