@@ -21,14 +21,15 @@ const PERIODIC_INTERVAL: Duration = Duration::from_millis(900);
 pub(crate) struct CpuWait {
     /// The nanoseconds that each thread had waited at the last reading, by its ID.
     threads: BTreeMap<u32, u64>,
-    /// `None` until a thread has had statistics.
-    total_ns: Option<u64>,
+    total_ns: u64,
+    /// Whether the last reading has found the statistics of any thread.
+    is_readable: bool,
     read_at: Option<Instant>,
 }
 
 impl CpuWait {
     /// Returns the total for the process whose procfs directory is `process`, which is only read if
-    /// that is due.
+    /// that is due. Returns `None` while it cannot be read.
     pub(crate) fn total_ns(&mut self, process: &Path, is_periodic: bool) -> Option<u64> {
         let interval = (INTERVAL_PER_THREAD * self.threads.len() as u32).min(MAX_INTERVAL);
         let interval = if is_periodic { interval.max(PERIODIC_INTERVAL) } else { interval };
@@ -36,10 +37,11 @@ impl CpuWait {
             self.read_at = Some(Instant::now());
             self.read(&process.join("task"));
         }
-        self.total_ns
+        self.is_readable.then_some(self.total_ns)
     }
 
     fn read(&mut self, tasks: &Path) {
+        self.is_readable = false;
         for entry in fs::read_dir(tasks).into_iter().flatten().flatten() {
             if let Some(id) = entry.file_name().to_str().and_then(|name| name.parse().ok()) {
                 self.threads.entry(id).or_insert(0);
@@ -52,7 +54,8 @@ impl CpuWait {
                 Ok(Some(waited)) => {
                     // A lower value belongs to a new thread with the same ID.
                     let gained = waited.checked_sub(*previous).unwrap_or(waited);
-                    self.total_ns = Some(self.total_ns.unwrap_or(0).saturating_add(gained));
+                    self.total_ns = self.total_ns.saturating_add(gained);
+                    self.is_readable = true;
                     *previous = waited;
                     true
                 }

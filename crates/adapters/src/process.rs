@@ -18,9 +18,9 @@
 //! | `process_open_fds` | The size of `fd`; before Linux 6.2 or for another process, the number of its entries, excluding the descriptor used to list them |
 //! | `process_start_time_seconds` | `stat` and the boot time in `/proc/stat`, which is read again after the system clock is changed |
 //! | `process_threads` | `stat` |
-//! | `process_minor_page_faults_total`, `process_major_page_faults_total` | `stat` |
+//! | `process_minor_page_faults_total`, `process_major_page_faults_total` | `getrusage`; for another process, `stat` |
 //! | `process_context_switches_total{kind}` | `getrusage`; not available for another process |
-//! | `process_disk_read_bytes_total`, `process_disk_written_bytes_total` | `io`; counts only I/O that reached a device |
+//! | `process_disk_read_bytes_total`, `process_disk_written_bytes_total` | `getrusage`; for another process, `io`. Counts only I/O that reached a device |
 //! | `process_network_receive_bytes_total`, `process_network_transmit_bytes_total` | `net/netstat`; counts the IP traffic of the whole network namespace |
 //! | `process_cgroup_cpu_throttled_seconds_total`, `process_cgroup_memory_limit_bytes` | `cgroup`, and the files of that group and its ancestors under `/sys/fs/cgroup`, in version 1, version 2 or hybrid mode. Of the ancestors that a container cannot see, only the memory limit of version 1 is known, and the throttling if the kernel has `cpu.stat.local` |
 //! | `process_cpu_wait_seconds_total` | `task/*/schedstat`; lacks what a thread waits between the last reading and its end |
@@ -32,14 +32,15 @@
 //! threads' files are read about once a second, and with hundreds of threads every 3 seconds.
 //!
 //! A value that is missing or unreadable at registration has no series. If a later read fails, the
-//! affected gauges become NaN and the counters keep their values.
+//! affected gauges become NaN, and the counters end until they can be read again. The figures from
+//! `getrusage` and `getrlimit` continue after `setuid` or `chroot`.
 //!
 //! If the application has its own metric with the name of a series in the last three rows, that series
 //! is left out, with a warning in the log.
 
 use crate::cpu_wait::CpuWait;
 use crate::pauses::Pauses;
-use crate::usage::usage;
+use crate::usage::{disk_bytes, usage};
 use rustix::param::{clock_ticks_per_second, page_size};
 use rustix::process::{Resource, getrlimit};
 use std::borrow::Cow;
@@ -47,14 +48,17 @@ use std::fs::{self, File};
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::{Duration, Instant, SystemTime};
 use tachometer_catalogue::process::{ProcessMetrics, StarvationMetrics};
 use tachometer_engine::adapter::{
     attached, copied_counter, declare_bundle, giving_way, had_snapshot, when_running,
 };
+use tachometer_engine::declare::Bundle;
+use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_engine::resources::{Cgroup, Throttling};
 use tachometer_engine::runtime::is_periodic_snapshot;
-use tachometer_engine::{Counter, Error, Gauge, Kind, Registry, Unit};
+use tachometer_engine::{Counter, Error, Gauge, Kind, Registry, Unit, WeakRegistry};
 use tachometer_support::sync::ForkLock;
 
 const PROC_SELF: &str = "/proc/self";
@@ -92,36 +96,90 @@ pub fn register(registry: &Registry) -> Result<(), Error> {
 pub fn register_at(registry: &Registry, directory: &Path) -> Result<(), Error> {
     // `attached` returns the one value of this type that the registry's scope stores.
     let registered = attached(registry, "", RegisteredDirectories::default);
-    let mut registered = registered.0.lock();
+    let mut directories = registered.directories.lock();
     let identity = Procfs::new(directory).identity();
     let is_same = |other: &PathBuf| {
         other == directory || identity.is_some() && Procfs::new(other).identity() == identity
     };
-    if !registered.iter().any(is_same) {
-        add_collector(registry, directory)?;
-        registered.push(directory.to_owned());
+    if !directories.iter().any(is_same) {
+        add_collector(registry, directory, registered.count.clone())?;
+        directories.push(directory.to_owned());
     }
     Ok(())
 }
 
 /// The directories that are read for one scope of a registry.
 #[derive(Default)]
-struct RegisteredDirectories(ForkLock<Vec<PathBuf>>);
+struct RegisteredDirectories {
+    directories: ForkLock<Vec<PathBuf>>,
+    /// Their number, which a snapshot reads without waiting. Relaxed: it publishes no other data.
+    count: Arc<AtomicUsize>,
+}
 
 /// Registers a series for each readable value, and a callback that updates the series before each
 /// snapshot.
-fn add_collector(registry: &Registry, directory: &Path) -> Result<(), Error> {
+fn add_collector(
+    registry: &Registry,
+    directory: &Path,
+    directories: Arc<AtomicUsize>,
+) -> Result<(), Error> {
     let mut procfs = Procfs::new(directory);
-    let declarations = [ProcessMetrics::declaration(), StarvationMetrics::declaration()];
+    let declarations = declarations();
     let is_older = had_snapshot(registry) || !procfs.is_self;
-    let mut handles = Vec::new();
-    for (name, label, value) in procfs.read() {
+    let register = |figure| Handle::register(registry, &declarations, figure, is_older);
+    let handles = procfs.read().into_iter().map(register).collect::<Result<Vec<_>, _>>()?;
+    directories.fetch_add(1, Relaxed);
+    for declaration in &declarations {
+        declare_bundle(registry, declaration);
+    }
+    let pauses = procfs.is_self.then(|| Pauses::new(registry));
+    let state = ProcessSeries {
+        registry: registry.downgrade(),
+        procfs,
+        pauses,
+        pid: std::process::id(),
+        handles,
+        directories,
+        has_warned: false,
+    };
+    let state = Arc::new(ForkLock::new(state));
+    let weak_state = Arc::downgrade(&state);
+    registry.before_snapshots(move || state.lock().update());
+    // Watch for pauses from the start, because the first snapshot may be a long time away.
+    when_running(registry, move || {
+        if let Some(state) = weak_state.upgrade() {
+            state.lock().add_pauses();
+        }
+    });
+    Ok(())
+}
+
+fn declarations() -> [Bundle; 2] {
+    [ProcessMetrics::declaration(), StarvationMetrics::declaration()]
+}
+
+/// The series that one element of a `Reading` is recorded in.
+enum Handle {
+    /// The value was unavailable at registration, so it has no series.
+    Absent,
+    Gauge(Gauge),
+    /// A counter, and the total at the previous reading.
+    Counter(Counter, u64),
+    /// A counter whose total could not be read. If it stayed, its rate would be a false zero.
+    Ended,
+}
+
+impl Handle {
+    /// Registers the series of `figure`. `is_older` is whether the process is older than that series.
+    fn register(
+        registry: &Registry,
+        declarations: &[Bundle],
+        (name, label, value): Figure,
+        is_older: bool,
+    ) -> Result<Handle, Error> {
         let mut declared = declarations.iter().flat_map(|bundle| bundle.series());
         let series = declared.find(|series| series.name() == name);
-        let (Some(series), Some(value)) = (series, value) else {
-            handles.push(Handle::Absent);
-            continue;
-        };
+        let (Some(series), Some(value)) = (series, value) else { return Ok(Handle::Absent) };
         // Programs may have their own metrics with the names that were added after `ProcessMetrics`.
         let view = if ProcessMetrics::NAMES.contains(&name) {
             registry.clone()
@@ -136,38 +194,15 @@ fn add_collector(registry: &Registry, directory: &Path) -> Result<(), Error> {
         // The totals of a network namespace or a cgroup began before the process.
         let is_shared = name.starts_with("network_") || name.starts_with("cgroup_");
         let earlier_total = (is_older || is_shared).then_some(value as u64);
-        handles.push(match series.kind() {
+        Ok(match series.kind() {
             Kind::Counter => Handle::Counter(copied_counter(builder, earlier_total)?, 0),
             _ => Handle::Gauge(builder.gauge()?),
-        });
+        })
     }
-    for declaration in &declarations {
-        declare_bundle(registry, declaration);
-    }
-    let pauses = procfs.is_self.then(|| Pauses::new(registry));
-    let state = ProcessSeries { procfs, pauses, pid: std::process::id(), handles };
-    let state = Arc::new(ForkLock::new(state));
-    let weak_state = Arc::downgrade(&state);
-    registry.before_snapshots(move || state.lock().update());
-    // Watch for pauses from the start, because the first snapshot may be a long time away.
-    when_running(registry, move || {
-        if let Some(state) = weak_state.upgrade() {
-            state.lock().add_pauses();
-        }
-    });
-    Ok(())
-}
-
-/// The series that one element of a `Reading` is recorded in.
-enum Handle {
-    /// The value was unavailable at registration, so it has no series.
-    Absent,
-    Gauge(Gauge),
-    /// A counter, and the total at the previous reading.
-    Counter(Counter, u64),
 }
 
 struct ProcessSeries {
+    registry: WeakRegistry,
     procfs: Procfs,
     /// `None` for another process.
     pauses: Option<Pauses>,
@@ -175,12 +210,17 @@ struct ProcessSeries {
     pid: u32,
     /// One handle for each element of a `Reading`, in the same order.
     handles: Vec<Handle>,
+    /// The number of directories in the scope. They share their series, so none of several may end one.
+    directories: Arc<AtomicUsize>,
+    has_warned: bool,
 }
 
-/// The values of all series, in a fixed order. Each element holds the series' name, its label value
-/// if it has a label, and the value if it could be read. Counters of time are in nanoseconds,
-/// although they are exported in seconds.
-type Reading = [(&'static str, Option<&'static str>, Option<f64>); 21];
+/// A series' name, its label value if it has a label, and its value if that could be read. Counters of
+/// time are in nanoseconds, although they are exported in seconds.
+type Figure = (&'static str, Option<&'static str>, Option<f64>);
+
+/// The values of all series, in a fixed order.
+type Reading = [Figure; 21];
 
 impl ProcessSeries {
     /// Adds the latest pauses to their counters, which are the last two handles.
@@ -202,17 +242,37 @@ impl ProcessSeries {
             (self.procfs.last_reading, self.procfs.cpu_wait) = Default::default();
         }
         let reading = self.procfs.read();
-        for (handle, (.., value)) in self.handles.iter_mut().zip(reading) {
-            match handle {
-                Handle::Absent => {}
-                Handle::Gauge(gauge) => gauge.set(value.unwrap_or(f64::NAN)),
-                Handle::Counter(counter, previous_total) => {
+        for (handle, figure) in self.handles.iter_mut().zip(reading) {
+            let (name, _, value) = figure;
+            if matches!(handle, Handle::Ended)
+                && value.is_some()
+                && let Some(registry) = self.registry.upgrade()
+                && let Ok(resumed) = Handle::register(&registry, &declarations(), figure, true)
+            {
+                *handle = resumed;
+            }
+            match (&mut *handle, value) {
+                (Handle::Absent | Handle::Ended, _) => {}
+                (Handle::Gauge(gauge), _) => gauge.set(value.unwrap_or(f64::NAN)),
+                (Handle::Counter(counter, previous_total), Some(total)) => {
                     if has_forked {
                         *previous_total = 0;
                     }
-                    let Some(total) = value else { continue };
                     counter.add((total as u64).saturating_sub(*previous_total));
                     *previous_total = total as u64;
+                }
+                (Handle::Counter(..), None) if self.directories.load(Relaxed) > 1 => {}
+                (Handle::Counter(counter, _), None) => {
+                    counter.unregister();
+                    *handle = Handle::Ended;
+                    // Another process simply exits.
+                    if self.procfs.is_self && !std::mem::replace(&mut self.has_warned, true) {
+                        let message = format!(
+                            "process_{name} can no longer be read from {PROC_SELF}; such counters \
+                             are left out until they can"
+                        );
+                        log_message(Level::Warn, message);
+                    }
                 }
             }
         }
@@ -224,6 +284,8 @@ struct Procfs {
     directory: PathBuf,
     /// Whether `directory` belongs to this process.
     is_self: bool,
+    /// Whether the kernel counts the I/O of processes. If not, `getrusage` reports zeros.
+    counts_io: bool,
     /// The boot time of the machine in seconds since the Unix epoch, and the wall and monotonic
     /// times at which it was read.
     boot: Option<(f64, SystemTime, Instant)>,
@@ -240,11 +302,13 @@ struct Procfs {
 impl Procfs {
     fn new(directory: &Path) -> Procfs {
         let is_self = directory == Path::new(PROC_SELF);
+        let counts_io = directory.join("io").exists();
         let directory = directory.to_owned();
         let buffer = Vec::with_capacity(INITIAL_BUFFER_BYTES);
         Procfs {
             directory,
             is_self,
+            counts_io,
             boot: None,
             last_reading: None,
             network: None,
@@ -300,9 +364,9 @@ impl Procfs {
             let ticks = stat?.utime as f64 + stat?.stime as f64;
             Some((ticks / ticks_per_second * Unit::Nanoseconds.divisor() as f64).floor())
         });
-        let io = self.read_file("io");
-        let read_bytes = number_after(&io, "read_bytes:");
-        let written_bytes = number_after(&io, "write_bytes:");
+        let minor_faults = rusage.map(|it| it.minor_faults).or(stat.map(|it| it.minflt as f64));
+        let major_faults = rusage.map(|it| it.major_faults).or(stat.map(|it| it.majflt as f64));
+        let [read_bytes, written_bytes] = self.disk();
         let resident_pages = resident_pages(&self.read_file("statm"));
         let [received, sent] = self.network();
         let [max_files, max_address_space] = self.limits();
@@ -317,8 +381,8 @@ impl Procfs {
             (switches, Some("voluntary"), rusage.map(|rusage| rusage.voluntary_switches)),
             (switches, Some("involuntary"), rusage.map(|rusage| rusage.involuntary_switches)),
             ("cpu_wait_seconds_total", None, cpu_wait_ns),
-            ("minor_page_faults_total", None, stat.map(|stat| stat.minflt as f64)),
-            ("major_page_faults_total", None, stat.map(|stat| stat.majflt as f64)),
+            ("minor_page_faults_total", None, minor_faults),
+            ("major_page_faults_total", None, major_faults),
             ("disk_read_bytes_total", None, read_bytes),
             ("disk_written_bytes_total", None, written_bytes),
             ("network_receive_bytes_total", None, received),
@@ -338,6 +402,19 @@ impl Procfs {
         ];
         self.last_reading = Some((reading, Instant::now()));
         reading
+    }
+
+    /// Returns the bytes read from and written to devices.
+    fn disk(&mut self) -> [Option<f64>; 2] {
+        // A process loses access to its own `io` when it changes its user.
+        if self.is_self
+            && self.counts_io
+            && let Some(bytes) = disk_bytes()
+        {
+            return bytes.map(Some);
+        }
+        let io = self.read_file("io");
+        ["read_bytes:", "write_bytes:"].map(|name| number_after(&io, name))
     }
 
     /// Returns the throttled nanoseconds and the memory limit of the process's control group.

@@ -201,6 +201,54 @@ fn malformed_and_deleted_files_affect_only_their_own_series() {
         assert!(after.gauge("process_threads").unwrap().is_nan());
         assert_eq!(after.counter("process_disk_written_bytes_total").unwrap(), 77);
         assert_eq!(after.counter("tachometer_callback_panics_total").unwrap(), 0);
+
+        // A counter that cannot be read ends, and continues with the total once it can.
+        assert!(engine.refresh().counter("process_disk_written_bytes_total").is_err());
+        fs::create_dir_all(&process_directory).unwrap();
+        fs::write(process_directory.join("io"), "write_bytes: 99\n").unwrap();
+        assert_eq!(engine.refresh().counter("process_disk_written_bytes_total"), Ok(99));
+        fs::remove_dir_all(&directory).unwrap();
+    });
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+#[allow(unsafe_code)]
+fn counters_continue_or_end_after_the_process_drops_its_privileges() {
+    use std::io::Write as _;
+    run_isolated(|| {
+        let directory = Path::new(env!("CARGO_TARGET_TMPDIR"));
+        let path = directory.join(format!("written-{}", std::process::id()));
+        let mut file = fs::File::create(&path).unwrap();
+        fs::remove_file(path).unwrap();
+        let registry = Registry::new();
+        process::register(&registry).unwrap();
+        let engine = manual_engine(&registry);
+        let first = engine.refresh();
+        let written = || {
+            // SAFETY: a `rusage` consists of integers, and the call writes only to it.
+            unsafe {
+                let mut usage: libc::rusage = std::mem::zeroed();
+                libc::getrusage(libc::RUSAGE_SELF, &mut usage);
+                usage.ru_oublock as u64 * 512
+            }
+        };
+        let has_new_root = std::os::unix::fs::chroot(directory).is_ok();
+        // SAFETY: neither call takes a pointer. Only root can make the first.
+        unsafe { (libc::setuid(65_534), libc::prctl(libc::PR_SET_DUMPABLE, 0)) };
+        file.write_all(&black_box(vec![7; 8 << 20])).unwrap();
+
+        let (least, now, most) = (written(), engine.refresh(), written());
+        if first.counter("process_disk_written_bytes_total").is_ok() {
+            let exported = now.counter("process_disk_written_bytes_total").unwrap();
+            assert!((least..=most).contains(&exported), "{exported} is not in {least}..={most}");
+        }
+        assert!(now.since(&first).counter("process_minor_page_faults_total").unwrap() > 0);
+        if has_new_root {
+            wait_for("the end of a counter that only /proc has", || {
+                engine.refresh().counter("process_cpu_wait_seconds_total").err()
+            });
+        }
     });
 }
 
