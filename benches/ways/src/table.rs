@@ -930,8 +930,6 @@ fn http_layer(t: &mut Table) -> Fallible {
     add(t, "http_layer_exemplars_untraced", once, layer);
     let layer = HttpLayer::event_store(keep(EventStoreMetrics::register(t.new_registry())?));
     add(t, "http_layer_event_store", Adds("allsource_http_requests_total", 1), layer);
-    let layer = routed(new_layer(t)?).follow_bodies();
-    t.add_per_thread("http_layer_bodies", once, move || requests_to(layer.layer(EmptyService)));
     Ok(())
 }
 

@@ -1,49 +1,16 @@
-//! Tracks the boxed bodies of axum and tonic, without changing the type of a request or a response.
+//! Follows the uploads and reads the errors of axum and tonic, without changing their types.
 //!
-//! [`HttpService`](super::HttpService) accepts any body type and returns the same one, so it cannot
-//! wrap bodies in general. The body types of axum and tonic are an exception, because a wrapped
-//! body can be boxed into the original type again. So is tonic's body inside tonic's interceptor.
+//! [`HttpService`](super::HttpService) passes on the type of request that it gets, so it cannot wrap
+//! the bodies of requests in general. The body types of axum and tonic are an exception, because a
+//! wrapped body can be boxed into the original type again.
 
-use super::body::FollowedBody;
 use super::nesting::is_in_service;
-use super::request::InFlightRequest;
 use super::upload::UploadState;
-use http::Response;
 use http_body::{Body, Frame, SizeHint};
 use std::any::TypeId;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
-
-/// Ends `in_flight`, or arranges for it to be recorded when the body of `response` ends. Returns `false`
-/// instead if that body has neither axum's nor tonic's type.
-#[inline]
-#[cfg_attr(not(feature = "axum"), allow(unused_variables))]
-pub(super) fn track_body<R>(
-    response: &mut Response<R>,
-    in_flight: &mut Option<InFlightRequest>,
-    context: &mut Context<'_>,
-) -> bool {
-    #[cfg(feature = "axum")]
-    if let Some(response) = cast(response) {
-        axum_body::track_body(response, in_flight, context);
-        return true;
-    }
-    #[cfg(feature = "tonic")]
-    if let Some(response) = cast::<_, Response<tonic::body::Body>>(response) {
-        if let streaming @ Some(_) = super::request::start_streaming(in_flight, response) {
-            let inner = std::mem::take(response.body_mut());
-            *response.body_mut() = tonic::body::Body::new(FollowedBody { inner, streaming });
-        }
-        return true;
-    }
-    #[cfg(feature = "tonic")]
-    if let Some(response) = cast(response) {
-        intercepted::track_body(response, in_flight);
-        return true;
-    }
-    false
-}
 
 /// If a request has a `body` of axum's or tonic's type, returns a state that follows that body.
 #[inline]
@@ -199,9 +166,6 @@ impl WithoutLifetimes for axum::body::Body {}
 impl WithoutLifetimes for tonic::body::Body {}
 #[cfg(feature = "tonic")]
 impl WithoutLifetimes for tonic::Status {}
-#[cfg(feature = "tonic")]
-impl WithoutLifetimes for tonic::service::interceptor::ResponseBody<tonic::body::Body> {}
-impl<B: WithoutLifetimes> WithoutLifetimes for Response<B> {}
 
 /// Returns `value` as a `U` if `T` is `U`. Unlike `Any::downcast_mut`, this does not require
 /// `T: 'static`.
@@ -213,134 +177,4 @@ fn cast<T, U: WithoutLifetimes>(value: &mut T) -> Option<&mut U> {
         // they are the same type.
         unsafe { &mut *std::ptr::from_mut(value).cast::<U>() }
     })
-}
-
-#[cfg(feature = "tonic")]
-mod intercepted {
-    use super::{Context, FollowedBody, InFlightRequest, Poll, Response};
-    use crate::tower::request::start_streaming;
-    use http::Request;
-    use std::convert::Infallible;
-    use std::future::{Ready, ready};
-    use std::pin::pin;
-    use std::task::Waker;
-    use tonic::body::Body;
-    use tonic::service::interceptor::{InterceptedService, ResponseBody};
-    use tower_service::Service;
-
-    pub(super) fn track_body(
-        response: &mut Response<ResponseBody<Body>>,
-        in_flight: &mut Option<InFlightRequest>,
-    ) {
-        if let streaming @ Some(_) = start_streaming(in_flight, response) {
-            let inner = std::mem::replace(response.body_mut(), wrap(Body::empty()));
-            *response.body_mut() = wrap(Body::new(FollowedBody { inner, streaming }));
-        }
-    }
-
-    /// Passes `body` through an interceptor, because `ResponseBody` has no public constructor.
-    fn wrap(body: Body) -> ResponseBody<Body> {
-        let response = InterceptedService::new(Respond(body), Ok).call(Request::new(()));
-        match pin!(response).poll(&mut Context::from_waker(Waker::noop())) {
-            Poll::Ready(Ok(response)) => response.into_body(),
-            _ => unreachable!("an interceptor is synchronous, and `Respond` is ready"),
-        }
-    }
-
-    /// A service that responds with this body.
-    struct Respond(Body);
-
-    impl Service<Request<()>> for Respond {
-        type Response = Response<Body>;
-        type Error = Infallible;
-        type Future = Ready<Result<Response<Body>, Infallible>>;
-
-        fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
-            Poll::Ready(Ok(()))
-        }
-
-        fn call(&mut self, _: Request<()>) -> Self::Future {
-            ready(Ok(Response::new(std::mem::take(&mut self.0))))
-        }
-    }
-}
-
-#[cfg(feature = "axum")]
-mod axum_body {
-    use super::{Context, FollowedBody, InFlightRequest, Response};
-    use crate::tower::request::Phase;
-    use axum::BoxError;
-    use axum::body::{Body, Bytes};
-    use http_body::{Body as _, Frame, SizeHint};
-    use std::pin::Pin;
-    use std::task::Poll;
-
-    /// Wraps the body of `response`, so that `in_flight` is recorded when the body ends.
-    ///
-    /// A body that is already in memory cannot fail, so its request is recorded at once instead. To
-    /// recognize such a body, the first frame is read ahead if the size of the body is known.
-    pub(super) fn track_body(
-        response: &mut Response<Body>,
-        in_flight: &mut Option<InFlightRequest>,
-        context: &mut Context<'_>,
-    ) {
-        let Some(request) = in_flight else { return };
-        let Some(mut progress) = request.expect_body(response) else { return };
-        let body = response.body_mut();
-        let size = body.size_hint();
-        request.phase = Phase::InService;
-        let first_poll = if size.exact().is_some() {
-            Pin::new(&mut *body).poll_frame(context)
-        } else {
-            Poll::Pending
-        };
-        *body = match first_poll {
-            Poll::Ready(Some(Ok(frame))) if frame.is_data() && body.is_end_stream() => {
-                let data = frame.into_data().unwrap_or_default();
-                progress.ends_with(request, &data, true);
-                Body::from(data)
-            }
-            first_poll => {
-                let first_poll = Some(first_poll).filter(Poll::is_ready);
-                let inner = ReadAhead { first_poll, size, rest: std::mem::take(body) };
-                let streaming = in_flight.take().map(|request| request.into_streaming(progress));
-                Body::new(FollowedBody { inner, streaming })
-            }
-        };
-    }
-
-    type FramePoll<E> = Poll<Option<Result<Frame<Bytes>, E>>>;
-
-    /// A body whose first frame may already have been polled.
-    struct ReadAhead {
-        first_poll: Option<FramePoll<axum::Error>>,
-        /// The size of the whole body, including the frame in `first_poll`.
-        size: SizeHint,
-        rest: Body,
-    }
-
-    impl http_body::Body for ReadAhead {
-        type Data = Bytes;
-        // `poll_frame` unwraps each `axum::Error`, because `Body::new` wraps errors again. Readers
-        // therefore get the same error as without the layer.
-        type Error = BoxError;
-
-        fn poll_frame(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> FramePoll<BoxError> {
-            let first_poll = self.first_poll.take();
-            let polled = first_poll.unwrap_or_else(|| Pin::new(&mut self.rest).poll_frame(context));
-            polled.map_err(axum::Error::into_inner)
-        }
-
-        fn is_end_stream(&self) -> bool {
-            self.first_poll.is_none() && self.rest.is_end_stream()
-        }
-
-        #[allow(
-            clippy::clone_on_copy,
-            reason = "`SizeHint` is not `Copy` in older versions of http-body"
-        )]
-        fn size_hint(&self) -> SizeHint {
-            if self.first_poll.is_some() { self.size.clone() } else { self.rest.size_hint() }
-        }
-    }
 }

@@ -17,7 +17,7 @@
 //! | Series | Meaning |
 //! |---|---|
 //! | `http_requests_total{method, route, status}` | Completed requests; `status="error"` if the service returned an error instead of a response, or if the body failed or ended before its `Content-Length` |
-//! | `http_request_duration_seconds{method, route, status}` | The time from the call until the request ends, recorded in nanoseconds. A dropped request has its reason as the status |
+//! | `http_request_duration_seconds{method, route, status}` | The time from the call, or from the start of its [wait](#limits), until the request ends, recorded in nanoseconds. A dropped request has its reason as the status |
 //! | `http_requests_in_flight` | Requests that have started and not ended |
 //! | `http_requests_dropped_total{method, route, reason}` | Requests whose future or body was dropped before it completed: `reason="cancelled"` after a client disconnect or a timeout, `reason="panicked"` after a panic |
 //! | `http_grpc_responses_total{route, code}` | Completed gRPC calls by the name of their status code, such as `UNAVAILABLE` |
@@ -29,9 +29,6 @@
 //! [family limit](tachometer_engine::limits::DEFAULT_FAMILY_LIMIT) share the series
 //! `overflow="true"`. Routes that have only had 4xx responses can take a fifth of that limit. Further
 //! ones have `method="other"` and `route="other"` until they get another status.
-//!
-//! An error from the service's `poll_ready` counts as a failed request without a duration. The
-//! request is not known yet, so it has `method="other"` and `route="unready"`.
 //!
 //! [`HttpLayer::exemplars`] records each duration with the request's trace, which links a slow
 //! bucket to one of its requests: `HttpLayer::new(registry)?.exemplars(traceparent)`.
@@ -63,15 +60,21 @@
 //!
 //! # Bodies
 //!
-//! A request ends when its response body ends. [`HttpLayer`] tracks a body to its end if the body
-//! has axum's type (with the `axum` feature) or tonic's type, also inside one of tonic's interceptors
-//! (with the `tonic` feature). Many layers change that type, such as tower-http's for tracing and
-//! compression. For any other type, use [`HttpLayer::follow_bodies`]. Otherwise the request ends when
-//! the response head (the status and headers) is ready, and the layer logs one warning, unless the
-//! type is one that holds a whole body, such as `String` or `Full`.
+//! A request ends when its response body ends. The layer wraps each body in a [`FollowedBody`] to see
+//! that, as tower-http's layers wrap theirs. axum's `Router::layer` and tonic's server accept any body.
 //!
 //! If a body is dropped without having been read, an HTTP request is counted with the status of its
 //! response, and a gRPC call is counted as cancelled.
+//!
+//! # Limits
+//!
+//! The time in which a request waits for a concurrency or rate limit below the layer is part of its
+//! duration, and can make it late. This needs a clone of the service for each request, which axum, tonic
+//! and hyper-util make. One service that takes many requests, as below a buffer, logs a warning instead.
+//!
+//! The layer gets a request only after that wait, so until then it is neither in flight nor overdue. If it
+//! is dropped meanwhile, or `poll_ready` fails, it counts as cancelled or failed with `method="other"` and
+//! `route="unready"`, and has no duration.
 //!
 //! # Uploads
 //!
@@ -102,8 +105,8 @@
 //! # Cost
 //!
 //! A request costs two clock reads and the lookup of its route. It takes a lock only to create a series.
-//! A response with an axum or tonic body adds one allocation, and a request with one adds two.
-//! If a request can be late, each wait for its upload adds two clock reads.
+//! axum and tonic box the response's body again, which is one allocation. A request with a body of theirs adds two.
+//! If a request can be late, a response with a body adds one clock read, and each wait for its upload adds two.
 //! Exemplars add the parsing of a header and a few nanoseconds for recording.
 
 mod body;
@@ -113,6 +116,7 @@ mod grpc;
 mod head;
 mod nesting;
 mod placement;
+mod readiness;
 mod request;
 mod route;
 mod routes;
@@ -120,7 +124,7 @@ mod series;
 mod service;
 mod upload;
 
-pub use body::{BodyFuture, BodyLayer, BodyService, FollowedBody};
+pub use body::FollowedBody;
 pub use service::{HttpFuture, HttpService};
 
 use super::TraceContext;
@@ -165,7 +169,6 @@ pub struct HttpLayer {
     routes: Arc<Routes>,
     route: RouteOf,
     trace: Option<TraceOf>,
-    grpc_routes: bool,
     grpc_methods: bool,
 }
 
@@ -337,7 +340,6 @@ impl HttpLayer {
             routes: Routes::new(settings),
             route: default_route,
             trace: None,
-            grpc_routes: false,
             grpc_methods: false,
         }
     }
@@ -352,10 +354,9 @@ impl HttpLayer {
         HttpLayer { routes: Routes::new(settings), ..self }
     }
 
-    /// Returns a layer that tracks response bodies of any type to their end. It changes the body
-    /// type `B` to [`FollowedBody<B>`]. See [Bodies](self#bodies).
-    pub fn follow_bodies(self) -> BodyLayer {
-        BodyLayer(self)
+    /// Returns the layer as it is, because every layer follows [bodies](self#bodies) to their end.
+    pub fn follow_bodies(self) -> HttpLayer {
+        self
     }
 
     tachometer_engine::setters! {
@@ -367,9 +368,6 @@ impl HttpLayer {
         ///
         /// A call to an unknown path ends with `UNIMPLEMENTED`, and has the route `unmatched`.
         grpc_methods(enabled: bool) => grpc_methods;
-        /// Like [`HttpLayer::grpc_methods`], but only for a call without a route template, and not for
-        /// gRPC-Web. In an axum router, the methods of a service therefore share one route.
-        grpc_routes(enabled: bool) => grpc_routes;
         /// Records each request's duration with its trace as an
         /// [exemplar](tachometer_engine::Exemplar), if the trace is sampled. Off by default.
         ///

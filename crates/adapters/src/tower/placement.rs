@@ -1,7 +1,7 @@
 //! Warns if a layer is in a place from which it cannot see what clients get.
 //!
-//! The layer accepts any service and any body, so only the names of their types tell it where it is.
-//! Rust does not guarantee those names, so they decide nothing but these warnings.
+//! The layer accepts any service, so only the name of its type tells it where it is. Rust does not
+//! guarantee that name, so it decides nothing but a warning.
 
 use std::any::type_name;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -11,7 +11,6 @@ use tachometer_engine::diagnostics::{Level, log_message};
 #[derive(Default)]
 pub(super) struct Placement {
     is_around_router: AtomicBool,
-    has_warned_of_body: AtomicBool,
     has_warned_of_router: AtomicBool,
     has_warned_of_queue: AtomicBool,
 }
@@ -40,24 +39,17 @@ impl Placement {
         }
     }
 
-    /// Notes that the wrapped service is not ready, so that a request waits before the layer gets it.
+    /// Notes that a service which is used for many requests is not ready. Any or none of them may be
+    /// waiting for it.
     #[cold]
-    pub(super) fn note_unready(&self) {
+    pub(super) fn note_shared_wait(&self) {
         if is_first(&self.has_warned_of_queue) {
             log_message(
                 Level::Warn,
-                "requests wait for a concurrency or rate limit below an HttpLayer, which cannot time \
-                 that wait; write `load_shed()` between the two, or give the limit its own call of \
-                 `Router::layer`",
+                "an HttpLayer is not ready, and cannot tell which requests wait for it, because one \
+                 service takes them all; put the layer above the buffer, or clone the service for \
+                 each request",
             );
-        }
-    }
-
-    /// Notes that a request has ended at its head, although its body of the type `B` can still fail.
-    #[inline]
-    pub(super) fn note_unfollowed<B>(&self, method: &str, route: &str) {
-        if is_first(&self.has_warned_of_body) {
-            warn_of_body(method, route, type_name::<B>());
         }
     }
 }
@@ -66,27 +58,4 @@ impl Placement {
 #[inline]
 fn is_first(flag: &AtomicBool) -> bool {
     !flag.load(Relaxed) && !flag.swap(true, Relaxed)
-}
-
-#[cold]
-fn warn_of_body(method: &str, route: &str, body_type: &str) {
-    let body_type = body_type.split('<').next().unwrap_or(body_type);
-    let message = format!(
-        "an HttpLayer cannot follow a response body of the type {body_type}, first seen at {method} \
-         {route}, so a stream that fails counts as a success; write `layer.follow_bodies()` in \
-         place of `layer`"
-    );
-    log_message(Level::Warn, message);
-}
-
-/// Whether a body of the type `B` is complete when its head is. The optimizer evaluates this.
-#[inline(always)]
-pub(super) fn is_in_memory<B>() -> bool {
-    let name = type_name::<B>();
-    size_of::<B>() == 0
-        || name == type_name::<String>()
-        || name == type_name::<&str>()
-        || name == type_name::<Vec<u8>>()
-        || name == type_name::<bytes::Bytes>()
-        || name.starts_with("http_body_util::full::Full<")
 }

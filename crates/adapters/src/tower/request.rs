@@ -3,15 +3,13 @@
 use super::grpc::{Code, Protocol};
 use super::head::{RequestHead, ResponseHead};
 use super::nesting::{self, Running};
-use super::placement::is_in_memory;
-use super::route::{Key, OTHER, Stated, UNMATCHED, UNREADY, has_wildcard};
+use super::route::{Key, OTHER, Stated, UNMATCHED, has_wildcard};
 use super::routes::RouteRef;
 use super::series::{Durations, Outcome};
 use super::upload::UploadState;
 use super::{HttpLayer, TraceContext};
 use http::{HeaderMap, Method, Request, Response, StatusCode};
 use std::sync::Arc;
-use std::task::Poll;
 use std::time::Duration;
 use tachometer_engine::adapter::record_duration_with_exemplar;
 use tachometer_engine::adapter::refs::Ref;
@@ -80,9 +78,14 @@ pub(super) struct InFlightRequest {
 }
 
 impl InFlightRequest {
-    /// Returns `None` if an outer layer counts the request.
+    /// Begins a request, which may have been waiting for the service since `queued_at`. Returns `None`
+    /// if an outer layer counts the request.
     #[inline(always)]
-    pub(super) fn begin<B>(layer: &HttpLayer, request: &Request<B>) -> Option<InFlightRequest> {
+    pub(super) fn begin<B>(
+        layer: &HttpLayer,
+        request: &Request<B>,
+        queued_at: Option<Stamp>,
+    ) -> Option<InFlightRequest> {
         let headers = request.headers();
         let RequestHead { protocol, timeout_ns, is_from_canary } = RequestHead::read(headers);
         let route = nesting::unless_counted(layer.routes.find(key_of(layer, request, protocol)))?;
@@ -92,7 +95,7 @@ impl InFlightRequest {
         Some(InFlightRequest {
             waiting: if is_from_canary { None } else { route.start_waiting() },
             route,
-            started_at: Stamp::now(),
+            started_at: queued_at.unwrap_or_else(Stamp::now),
             timeout_ns: timeout_ns.unwrap_or(u64::MAX),
             trace: layer.trace.and_then(|trace_of| trace_of(headers, request.extensions())),
             upload: None,
@@ -179,21 +182,6 @@ impl InFlightRequest {
         ResponseHead::read(response.headers())
     }
 
-    /// Ends the request with the status in the head of its response.
-    #[inline]
-    pub(super) fn end_at_head<R>(&mut self, response: &Response<R>) {
-        let (status, head) = (response.status(), self.read_head(response));
-        // The status of a gRPC call is in its body, whatever the type of that.
-        if (head.protocol != Protocol::Http || !is_in_memory::<R>())
-            && head.length != Some(0)
-            && !self.ends_at_head(status, &head)
-        {
-            let route = &*self.route;
-            route.series.identity.placement.note_unfollowed::<R>(route.method, &route.name);
-        }
-        self.end_with(status, head.code);
-    }
-
     #[inline]
     fn ends_at_head(&self, status: StatusCode, head: &ResponseHead) -> bool {
         self.route.method == "HEAD"
@@ -213,10 +201,7 @@ impl InFlightRequest {
     /// Returns the state for tracking the body of `response`. If the head is the whole response, ends the
     /// request instead.
     #[inline]
-    pub(super) fn expect_body<R: http_body::Body>(
-        &mut self,
-        response: &Response<R>,
-    ) -> Option<Progress> {
+    fn expect_body<R: http_body::Body>(&mut self, response: &Response<R>) -> Option<Progress> {
         let (status, head) = (response.status(), self.read_head(response));
         if self.ends_at_head(status, &head) {
             self.end_with(status, head.code);
@@ -232,9 +217,11 @@ impl InFlightRequest {
     }
 
     /// Counts the outcome that the head of the response shows, because its body may take any time.
-    pub(super) fn into_streaming(mut self, progress: Progress) -> Streaming {
+    fn into_streaming(mut self, progress: Progress) -> Streaming {
         let Progress { status, protocol, .. } = progress;
-        self.count(self.outcome_of(status.as_str()), self.started_at.elapsed_ns());
+        // Without a latency or a deadline, the time does not matter, and the clock need not be read.
+        let elapsed_ns = if self.can_be_late() { self.started_at.elapsed_ns() } else { 0 };
+        self.count(self.outcome_of(status.as_str()), elapsed_ns);
         self.phase =
             if protocol == Protocol::Grpc { Phase::Waiting } else { Phase::Unread(status) };
         Streaming { in_flight: self, progress }
@@ -524,44 +511,20 @@ impl Progress {
 }
 
 /// Takes `request` to track the body of `response`, unless the head ends it.
+#[inline]
 pub(super) fn start_streaming<R: http_body::Body>(
     request: &mut Option<InFlightRequest>,
     response: &Response<R>,
 ) -> Option<Streaming> {
-    let mut request = request.take()?;
-    let progress = request.expect_body(response)?;
-    Some(request.into_streaming(progress))
-}
-
-/// Notes what the wrapped service's `poll_ready` has returned.
-#[inline]
-pub(super) fn note_readiness<E>(layer: &HttpLayer, polled: &Poll<Result<(), E>>) {
-    match polled {
-        Poll::Ready(Ok(())) => {}
-        Poll::Ready(Err(_)) => count_unready(layer),
-        Poll::Pending => layer.routes.settings.series.identity.placement.note_unready(),
-    }
-}
-
-/// Counts an error of `poll_ready` as a failed request. It has no duration, because it never began.
-#[cold]
-fn count_unready(layer: &HttpLayer) {
-    let series = &layer.routes.settings.series;
-    series.requests.at([OTHER, UNREADY, "error"]).inc();
-    if let Some(judged) = &series.judged {
-        judged.create(OTHER, UNREADY);
-        judged.count(OTHER, UNREADY, Outcome::Failed);
-    }
+    let progress = request.as_mut()?.expect_body(response)?;
+    Some(request.take()?.into_streaming(progress))
 }
 
 #[inline]
 fn key_of<'a, B>(layer: &HttpLayer, request: &'a Request<B>, protocol: Protocol) -> Key<'a> {
     let template = (layer.route)(request.extensions());
-    let is_path = if layer.grpc_methods {
-        protocol != Protocol::Http && template.is_none_or(has_wildcard)
-    } else {
-        layer.grpc_routes && protocol == Protocol::Grpc && template.is_none()
-    };
+    let is_path =
+        layer.grpc_methods && protocol != Protocol::Http && template.is_none_or(has_wildcard);
     let name = if is_path { request.uri().path() } else { template.unwrap_or(UNMATCHED) };
     Key { method: method_label(request.method()), name, is_path }
 }

@@ -1,20 +1,24 @@
-//! The service that `HttpLayer` creates. It records each request, and returns the same response
-//! type as the service it wraps.
+//! The service that `HttpLayer` creates. It records each request, from the wait for the service
+//! to the end of the response's body.
 
 use super::HttpLayer;
-use super::request::{InFlightRequest, Phase, note_readiness};
+use super::body::FollowedBody;
+use super::readiness::Readiness;
+use super::request::{InFlightRequest, Phase, start_streaming};
 use http::{Request, Response};
+use http_body::Body;
 use pin_project_lite::pin_project;
 use std::fmt;
 use std::pin::Pin;
 use std::task::{Context, Poll};
+use tachometer_engine::Stamp;
 
 impl<S> tower_layer::Layer<S> for HttpLayer {
     type Service = HttpService<S>;
 
     fn layer(&self, inner: S) -> HttpService<S> {
         self.routes.settings.series.identity.placement.note_service::<S>();
-        HttpService { inner, layer: self.clone() }
+        HttpService { inner, readiness: Readiness::new(self) }
     }
 }
 
@@ -22,25 +26,27 @@ impl<S> tower_layer::Layer<S> for HttpLayer {
 #[derive(Clone, Debug)]
 pub struct HttpService<S> {
     inner: S,
-    layer: HttpLayer,
+    readiness: Readiness,
 }
 
 impl<S, B, R> tower_service::Service<Request<B>> for HttpService<S>
 where
     S: tower_service::Service<Request<B>, Response = Response<R>>,
+    R: Body,
 {
-    type Response = S::Response;
+    type Response = Response<FollowedBody<R>>;
     type Error = S::Error;
     type Future = HttpFuture<S::Future>;
 
     fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), S::Error>> {
         let polled = self.inner.poll_ready(context);
-        note_readiness(&self.layer, &polled);
+        self.readiness.note(&polled);
         polled
     }
 
     fn call(&mut self, request: Request<B>) -> Self::Future {
-        HttpFuture::start(&self.layer, &mut self.inner, request)
+        let queued_at = self.readiness.end_wait();
+        HttpFuture::start(&self.readiness.layer, queued_at, &mut self.inner, request)
     }
 }
 
@@ -57,12 +63,13 @@ pin_project! {
 impl<F> HttpFuture<F> {
     /// Begins to record `request`, and passes it to `service`.
     #[inline(always)]
-    pub(super) fn start<B>(
+    fn start<B>(
         layer: &HttpLayer,
+        queued_at: Option<Stamp>,
         service: &mut impl tower_service::Service<Request<B>, Future = F>,
         #[allow(unused_mut, reason = "only some features watch uploads")] mut request: Request<B>,
     ) -> Self {
-        let mut in_flight = InFlightRequest::begin(layer, &request);
+        let mut in_flight = InFlightRequest::begin(layer, &request, queued_at);
         #[cfg(any(feature = "axum", feature = "tonic"))]
         if let Some(in_flight) = &mut in_flight {
             in_flight.upload = super::boxed::watch_upload(request.body_mut(), in_flight.is_grpc);
@@ -73,44 +80,6 @@ impl<F> HttpFuture<F> {
             in_flight.leave_service(entered);
         }
         HttpFuture { inner: Some(inner), in_flight }
-    }
-
-    /// Polls the inner service for the head (the status and headers) of the response. On success,
-    /// calls `on_head`, which must end or take the request. On error, records a failed request.
-    #[inline]
-    pub(super) fn poll_head<T, E>(
-        self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        on_head: impl FnOnce(&mut T, &mut Option<InFlightRequest>, &mut Context<'_>),
-    ) -> Poll<Result<T, E>>
-    where
-        F: Future<Output = Result<T, E>>,
-    {
-        let mut this = self.project();
-        let Some(inner) = this.inner.as_mut().as_pin_mut() else { return Poll::Pending };
-        let Some(in_flight) = this.in_flight else { return inner.poll(context) };
-        if in_flight.upload.is_some() {
-            in_flight.end_wait_for_upload();
-        }
-        let entered = in_flight.enter_service();
-        let mut polled = inner.poll(context);
-        if polled.is_ready() && in_flight.upload.as_ref().is_some_and(|upload| upload.is_starved())
-        {
-            // A timeout can answer without polling the handler. Dropping the handler gives its body a
-            // last poll.
-            this.inner.set(None);
-        }
-        in_flight.leave_service(entered);
-        match &mut polled {
-            Poll::Pending => {
-                in_flight.begin_wait_for_upload();
-                return Poll::Pending;
-            }
-            Poll::Ready(Ok(response)) => on_head(response, this.in_flight, context),
-            Poll::Ready(Err(error)) => in_flight.end_with_error(error),
-        }
-        *this.in_flight = None;
-        polled
     }
 }
 
@@ -124,19 +93,45 @@ impl<F> fmt::Debug for HttpFuture<F> {
 impl<F, R, E> Future for HttpFuture<F>
 where
     F: Future<Output = Result<Response<R>, E>>,
+    R: Body,
 {
-    type Output = F::Output;
+    type Output = Result<Response<FollowedBody<R>>, E>;
 
-    fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<F::Output> {
-        self.poll_head(context, |response, in_flight, _context| {
-            #[cfg(any(feature = "axum", feature = "tonic"))]
-            if super::boxed::track_body(response, in_flight, _context) {
-                return;
+    /// Polls the inner service for the head (the status and headers) of the response.
+    #[inline]
+    fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
+        let follow = |response: Response<R>, streaming| {
+            response.map(|inner| FollowedBody { inner, streaming })
+        };
+        let mut this = self.project();
+        let Some(inner) = this.inner.as_mut().as_pin_mut() else { return Poll::Pending };
+        let Some(in_flight) = this.in_flight else {
+            return inner.poll(context).map_ok(|response| follow(response, None));
+        };
+        if in_flight.upload.is_some() {
+            in_flight.end_wait_for_upload();
+        }
+        let entered = in_flight.enter_service();
+        let mut polled = inner.poll(context);
+        if polled.is_ready() && in_flight.upload.as_ref().is_some_and(|upload| upload.is_starved())
+        {
+            // A timeout can answer without polling the handler. Dropping the handler gives its body a
+            // last poll.
+            this.inner.set(None);
+        }
+        in_flight.leave_service(entered);
+        let streaming = match &mut polled {
+            Poll::Pending => {
+                in_flight.begin_wait_for_upload();
+                return Poll::Pending;
             }
-            // The body cannot be tracked, so the request ends now.
-            if let Some(in_flight) = in_flight {
-                in_flight.end_at_head(response);
+            Poll::Ready(Ok(response)) => start_streaming(this.in_flight, response),
+            Poll::Ready(Err(error)) => {
+                in_flight.end_with_error(error);
+                None
             }
-        })
+        };
+        *this.in_flight = None;
+        polled.map_ok(|response| follow(response, streaming))
     }
 }

@@ -1,7 +1,6 @@
 //! Tests how the HTTP layer records requests whose response body is streamed, fails or is dropped.
 
 use axum::body::{Body, Bytes, to_bytes};
-use futures_util::FutureExt as _;
 use http::{HeaderMap, Request, Response};
 use http_body::{Body as _, Frame, SizeHint};
 use std::collections::VecDeque;
@@ -9,10 +8,9 @@ use std::convert::Infallible;
 use std::io;
 use std::pin::Pin;
 use std::task::{Context, Poll, Waker};
-use tachometer::facade::tower::{HttpLayer, RouteOf};
+use tachometer::facade::tower::{FollowedBody, HttpLayer};
 use tachometer::{Engine, Registry, Value};
 use test_support::manual_engine;
-use test_support::process::isolated_stderr;
 use tonic::service::InterceptorLayer;
 use tower::{Layer as _, ServiceExt as _, service_fn};
 
@@ -96,7 +94,7 @@ fn poll_and_drop(mut body: impl http_body::Body + Unpin, polls: usize) {
     }
 }
 
-async fn respond(layer: &HttpLayer, body: Body) -> Response<Body> {
+async fn respond(layer: &HttpLayer, body: Body) -> Response<FollowedBody<Body>> {
     let mut response = Some(Response::new(body));
     let service = service_fn(|_| std::future::ready(Ok::<_, Infallible>(response.take().unwrap())));
     layer.layer(service).oneshot(Request::new(())).await.unwrap()
@@ -137,8 +135,7 @@ async fn the_outcome_of_a_request_depends_on_how_its_body_ends() {
         };
         let (engine, layer) = set_up();
         let service = service_fn(|_| async { Ok::<_, Infallible>(response(None)) });
-        let followed =
-            layer.follow_bodies().layer(service).oneshot(Request::new(())).await.unwrap();
+        let followed = layer.layer(service).oneshot(Request::new(())).await.unwrap();
         assert_eq!(in_flight(&engine), 1);
         poll_and_drop(followed.into_body(), polls);
         assert_eq!(outcome(&engine), expected, "{value} {steps:?}");
@@ -153,13 +150,12 @@ async fn the_outcome_of_a_request_depends_on_how_its_body_ends() {
         poll_and_drop(intercepted.into_body(), polls);
         assert_eq!(outcome(&engine), expected, "intercepted: {value} {steps:?}");
 
-        // The layer tracks axum's `Body` even without `follow_bodies`.
+        // An exact size does not mean that a body cannot fail.
         for size in [None, Some(2)] {
             let (engine, layer) = set_up();
             let service =
                 service_fn(|_| async { Ok::<_, Infallible>(response(size).map(Body::new)) });
-            let boxed: Response<Body> =
-                layer.layer(service).oneshot(Request::new(())).await.unwrap();
+            let boxed = layer.layer(service).oneshot(Request::new(())).await.unwrap();
             assert_eq!((in_flight(&engine), boxed.body().size_hint().exact()), (1, size));
             poll_and_drop(boxed.into_body(), polls);
             assert_eq!(outcome(&engine), expected, "axum, {size:?}: {value} {steps:?}");
@@ -168,11 +164,12 @@ async fn the_outcome_of_a_request_depends_on_how_its_body_ends() {
 }
 
 #[tokio::test]
-async fn a_request_with_an_in_memory_body_ends_before_the_body_is_read() {
+async fn a_request_ends_with_the_last_frame_of_its_body() {
     let (engine, layer) = set_up();
-    let response = respond(&layer, Body::from("whole")).await;
+    let mut body = respond(&layer, Body::from("whole")).await.into_body();
+    assert_eq!(in_flight(&engine), 1);
+    poll_and_drop(&mut body, 1);
     assert_eq!(outcome(&engine), "200");
-    assert_eq!(to_bytes(response.into_body(), 99).await.unwrap(), "whole");
 }
 
 #[tokio::test]
@@ -181,7 +178,7 @@ async fn a_failure_after_a_broken_upload_is_a_cancellation() {
         let (engine, layer) = set_up();
         let service = service_fn(async |request: Request<B>| {
             poll_and_drop(request.into_body(), 2);
-            Response::builder().header("grpc-status", 2).body(())
+            Response::builder().header("grpc-status", 2).body(String::new())
         });
         layer.layer(service).oneshot(Request::new(body)).await.unwrap();
         outcome(&engine)
@@ -198,7 +195,7 @@ async fn data_and_errors_pass_through_unchanged() {
     let layer = set_up().1;
     let scripted = |steps: [Step; 2]| Body::new(Scripted(steps.into(), Some(2)));
     let whole = respond(&layer, scripted([Data("a"), Data("b")])).await.into_body();
-    assert_eq!(to_bytes(whole, 99).await.unwrap(), "ab");
+    assert_eq!(to_bytes(Body::new(whole), 99).await.unwrap(), "ab");
     let mut broken = respond(&layer, scripted([Fail, Hang])).await.into_body();
     let polled = Pin::new(&mut broken).poll_frame(&mut Context::from_waker(Waker::noop()));
     let Poll::Ready(Some(Err(error))) = polled else { panic!("{polled:?}") };
@@ -206,45 +203,23 @@ async fn data_and_errors_pass_through_unchanged() {
 }
 
 #[tokio::test]
-async fn a_borrowed_body_is_accepted_and_the_grpc_status_header_is_recorded() {
-    let text = String::from("borrowed");
+async fn the_grpc_status_header_is_recorded() {
     let (engine, layer) = set_up();
     // gRPC code 5 is `NOT_FOUND`, whose HTTP equivalent is 404.
-    let service =
-        service_fn(|_| async { Response::builder().header("grpc-status", "5").body(&*text) });
-    let response: Response<&str> = layer.layer(service).oneshot(Request::new(())).await.unwrap();
-    assert_eq!((*response.body(), &*outcome(&engine)), ("borrowed", "404"));
+    let service = service_fn(|_| async {
+        Response::builder().header("grpc-status", "5").body(Body::empty())
+    });
+    let _response = layer.layer(service).oneshot(Request::new(())).await.unwrap();
+    assert_eq!(outcome(&engine), "404");
 }
 
-#[test]
-fn a_layer_warns_once_if_it_cannot_follow_a_body_that_may_fail() {
-    fn respond_twice<B>(route: RouteOf, status: u16, header: (&str, &str), body: fn() -> B) {
-        let layer = set_up().1.route(route);
-        let service = service_fn(async |_| {
-            Response::builder().status(status).header(header.0, header.1).body(body())
-        });
-        for _ in 0..2 {
-            let response = layer.layer(service).oneshot(Request::new(()));
-            assert!(response.now_or_never().unwrap().is_ok());
-        }
-    }
-    let Some(stderr) = isolated_stderr(|| {
-        let (plain, stream) = (("content-type", "text/plain"), || Scripted([Fail].into(), None));
-        respond_twice(|_| Some("/quiet"), 200, plain, String::new);
-        respond_twice(|_| Some("/quiet"), 200, plain, || ());
-        respond_twice(|_| Some("/quiet"), 200, plain, || "text");
-        respond_twice(|_| Some("/quiet"), 200, plain, Body::empty);
-        respond_twice(|_| Some("/quiet"), 204, plain, stream);
-        respond_twice(|_| Some("/quiet"), 200, ("content-length", "0"), stream);
-        respond_twice(|_| Some("/quiet"), 200, ("grpc-status", "5"), stream);
-        respond_twice(|_| Some("/stream"), 200, plain, stream);
-        respond_twice(|_| Some("/web"), 200, ("content-type", "application/grpc-web"), String::new);
-    }) else {
-        return;
-    };
-    let warnings: Vec<_> = stderr.lines().collect();
-    assert_eq!(warnings.len(), 2, "{stderr}");
-    for (warning, route) in warnings.iter().zip(["GET /stream", "GET /web"]) {
-        assert!(warning.contains(route) && warning.contains(".follow_bodies()"), "{warning}");
-    }
+#[tokio::test]
+async fn a_broken_stream_is_an_error_above_a_layer_that_changes_its_type() {
+    let (engine, layer) = set_up();
+    let download = async || Body::new(Scripted([Data("a"), Fail].into(), None));
+    let app = axum::Router::new().route("/", axum::routing::get(download));
+    let app = app.layer((layer, tower_http::trace::TraceLayer::new_for_http()));
+    let response = app.oneshot(Request::new(Body::empty())).await.unwrap();
+    to_bytes(response.into_body(), 99).await.unwrap_err();
+    assert_eq!(outcome(&engine), "error");
 }

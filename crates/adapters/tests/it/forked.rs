@@ -15,7 +15,7 @@ fn only_its_own_requests_are_overdue_in_a_child() {
         let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
         let layer = HttpLayer::new(&registry).unwrap().route(|_| Some("/"));
         let layer = layer.latency(Method::GET, "/", Duration::from_secs(1));
-        let mut service = layer.layer(service_fn(|_| pending::<Result<Response<()>, ()>>()));
+        let mut service = layer.layer(service_fn(|_| pending::<Result<Response<String>, ()>>()));
         let overdue = |engine: &Engine| {
             engine.refresh();
             clock.advance(Duration::from_secs(10));

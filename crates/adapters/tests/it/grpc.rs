@@ -77,46 +77,39 @@ async fn serve(call: http::Request<Body>) -> Result<http::Response<Body>, Infall
 
 #[tokio::test]
 async fn calls_are_counted_by_the_status_in_headers_and_trailers() {
-    for wraps_bodies in [false, true] {
-        let registry = Registry::new();
-        let engine = manual_engine(&registry);
-        let layer = HttpLayer::new(&registry).unwrap().grpc_routes(true);
-        let incoming = TcpIncoming::bind(([127, 0, 0, 1], 0).into()).unwrap();
-        let address = format!("http://{}", incoming.local_addr().unwrap());
-        let (server, service) = (Server::builder(), service_fn(serve));
-        let server = if wraps_bodies {
-            let server = server.layer(layer.follow_bodies());
-            tokio::spawn(server.serve_with_incoming(service, incoming))
-        } else {
-            tokio::spawn(server.layer(layer).serve_with_incoming(service, incoming))
-        };
-        let channel = Endpoint::new(address).unwrap().connect().await.unwrap();
-        let mut client = tonic::client::Grpc::new(channel);
-        let mut call = async |path, code: u8| {
-            client.ready().await.unwrap();
-            let path = PathAndQuery::from_static(path);
-            let stream = client.server_streaming(Request::new(code), path, ByteCodec).await?;
-            stream.into_inner().collect::<Result<Vec<u8>, Status>>().await
-        };
-        assert_eq!(call("/test.Echo/Unary", 0).await.unwrap(), [0]);
-        assert_eq!(call("/test.Echo/Unary", 14).await.unwrap_err().code(), Code::Unavailable);
-        assert_eq!(call("/test.Echo/Stream", 0).await.unwrap(), [1, 0]);
-        assert_eq!(call("/test.Echo/Stream", 15).await.unwrap_err().code(), Code::DataLoss);
-        assert_eq!(call("/secret", 0).await.unwrap_err().code(), Code::Unimplemented);
-        let snapshot = engine.refresh();
-        for (route, status, code) in [
-            ("/test.Echo/Unary", "200", "OK"),
-            ("/test.Echo/Unary", "503", "UNAVAILABLE"),
-            ("/test.Echo/Stream", "200", "OK"),
-            ("/test.Echo/Stream", "500", "DATA_LOSS"),
-            ("unmatched", "501", "UNIMPLEMENTED"),
-        ] {
-            let count = |name, label| snapshot.counter_with(name, &[("route", route), label]);
-            assert_eq!(count("http_requests_total", ("status", status)), Ok(1), "{route} {code}");
-            assert_eq!(count("http_grpc_responses_total", ("code", code)), Ok(1));
-        }
-        assert_eq!(snapshot.counter("http_requests_total"), Ok(5));
-        assert_eq!(snapshot.up_down_counter("http_requests_in_flight"), Ok(0));
-        server.abort();
+    let registry = Registry::new();
+    let engine = manual_engine(&registry);
+    let layer = HttpLayer::new(&registry).unwrap().grpc_methods(true);
+    let incoming = TcpIncoming::bind(([127, 0, 0, 1], 0).into()).unwrap();
+    let address = format!("http://{}", incoming.local_addr().unwrap());
+    let (server, service) = (Server::builder(), service_fn(serve));
+    let server = tokio::spawn(server.layer(layer).serve_with_incoming(service, incoming));
+    let channel = Endpoint::new(address).unwrap().connect().await.unwrap();
+    let mut client = tonic::client::Grpc::new(channel);
+    let mut call = async |path, code: u8| {
+        client.ready().await.unwrap();
+        let path = PathAndQuery::from_static(path);
+        let stream = client.server_streaming(Request::new(code), path, ByteCodec).await?;
+        stream.into_inner().collect::<Result<Vec<u8>, Status>>().await
+    };
+    assert_eq!(call("/test.Echo/Unary", 0).await.unwrap(), [0]);
+    assert_eq!(call("/test.Echo/Unary", 14).await.unwrap_err().code(), Code::Unavailable);
+    assert_eq!(call("/test.Echo/Stream", 0).await.unwrap(), [1, 0]);
+    assert_eq!(call("/test.Echo/Stream", 15).await.unwrap_err().code(), Code::DataLoss);
+    assert_eq!(call("/secret", 0).await.unwrap_err().code(), Code::Unimplemented);
+    let snapshot = engine.refresh();
+    for (route, status, code) in [
+        ("/test.Echo/Unary", "200", "OK"),
+        ("/test.Echo/Unary", "503", "UNAVAILABLE"),
+        ("/test.Echo/Stream", "200", "OK"),
+        ("/test.Echo/Stream", "500", "DATA_LOSS"),
+        ("unmatched", "501", "UNIMPLEMENTED"),
+    ] {
+        let count = |name, label| snapshot.counter_with(name, &[("route", route), label]);
+        assert_eq!(count("http_requests_total", ("status", status)), Ok(1), "{route} {code}");
+        assert_eq!(count("http_grpc_responses_total", ("code", code)), Ok(1));
     }
+    assert_eq!(snapshot.counter("http_requests_total"), Ok(5));
+    assert_eq!(snapshot.up_down_counter("http_requests_in_flight"), Ok(0));
+    server.abort();
 }

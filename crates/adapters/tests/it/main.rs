@@ -8,6 +8,7 @@ mod exemplars;
 mod forked;
 mod grpc;
 mod increases;
+mod limits;
 mod metrics;
 mod metrics_compat;
 mod metrics_idle;

@@ -33,7 +33,7 @@ async fn simulate() -> String {
     let _subscriber = tracing::subscriber::set_default(tracing_subscriber::registry().with(spans));
     let service = HttpLayer::new(&registry).unwrap().layer(service_fn(|_: Request<()>| async {
         sleep(DELAY).await;
-        Ok::<_, Infallible>(Response::new(()))
+        Ok::<_, Infallible>(Response::new(String::new()))
     }));
     let operations = Operations::register(&registry, "calls", "Calls.", 4).unwrap();
 

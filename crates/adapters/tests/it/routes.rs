@@ -71,7 +71,7 @@ impl Call {
         let response = layer.layer(service_fn(move |_| handler.take().unwrap())).call(request);
         let client = Box::pin(async {
             if let Ok(response) = response.await {
-                let _ = axum::body::to_bytes(response.into_body(), usize::MAX).await;
+                let _ = axum::body::to_bytes(Body::new(response.into_body()), usize::MAX).await;
             }
         });
         Call { client, fate }
@@ -251,19 +251,17 @@ fn a_service_that_fails_to_become_ready_pages() {
     run_isolated(|| {
         with_process(|process| {
             let layer = HttpLayer::new(&process.registry).unwrap();
-            let body_layer = layer.clone().follow_bodies();
             let mut context = Context::from_waker(Waker::noop());
             let fired = process.run(TIME_TO_PAGE, |_| {
                 for state in [Poll::Pending, Poll::Ready(Ok(())), Poll::Ready(Err(()))] {
                     assert_eq!(layer.layer(Readiness(state)).poll_ready(&mut context), state);
-                    assert_eq!(body_layer.layer(Readiness(state)).poll_ready(&mut context), state);
                 }
             });
             let text = "100% of the recent requests to other unready were failing.";
             assert_eq!(fired, only("HttpClientsUnserved", text));
             let snapshot = process.monitor.engine().refresh();
             let errors = snapshot.counter_with("http_requests_total", &[("status", "error")]);
-            assert_eq!(errors, Ok(2 * u64::from(TIME_TO_PAGE)));
+            assert_eq!(errors, Ok(u64::from(TIME_TO_PAGE)));
         });
     });
 }

@@ -35,7 +35,7 @@ async fn responses_are_counted_by_method_template_and_status() {
     let layer = layer.route(|extensions| Some(&extensions.get::<Template>()?.0));
     let service = layer.layer(service_fn(|request: Request<()>| async move {
         let status = if request.uri().path() == "/users/0" { 404 } else { 200 };
-        Ok::<_, Infallible>(Response::builder().status(status).body(()).unwrap())
+        Ok::<_, Infallible>(Response::builder().status(status).body(String::new()).unwrap())
     }));
     for user in 0..10 {
         let mut request = request("GET", &format!("/users/{user}"));
@@ -62,7 +62,7 @@ async fn requests_without_a_response_are_counted_and_leave_none_in_flight() {
         match request.uri().path() {
             "/panic" => panic!("on purpose"),
             "/error" => Err("refused"),
-            _ => std::future::pending::<Result<Response<()>, _>>().await,
+            _ => std::future::pending::<Result<Response<String>, _>>().await,
         }
     }));
     let hung: Vec<_> =
@@ -89,7 +89,8 @@ async fn requests_without_a_response_are_counted_and_leave_none_in_flight() {
 #[tokio::test]
 async fn durations_have_exemplars_of_the_request_trace() {
     const SAMPLED: &str = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
-    let respond = service_fn(|_: Request<()>| async { Ok::<_, Infallible>(Response::new(())) });
+    let respond =
+        service_fn(|_: Request<()>| async { Ok::<_, Infallible>(Response::new(String::new())) });
     let exemplar = "{trace_id=\"4bf92f3577b34da6a3ce929d0e0e4736\",span_id=\"00f067aa0ba902b7\"} ";
     // An exemplar needs exactly one valid header with the "sampled" flag, which is the final `01`.
     for (headers, has_exemplar) in [
@@ -172,7 +173,7 @@ async fn nested_layers_count_once_and_keep_the_latency_that_either_has() {
     let timed = layer(&registry).latency(http::Method::GET, "unmatched", Duration::ZERO);
     let respond = service_fn(async |_: Request<()>| {
         tokio::time::sleep(Duration::from_millis(1)).await;
-        Ok::<_, Infallible>(Response::new(()))
+        Ok::<_, Infallible>(Response::new(String::new()))
     });
     let service = (layer(&scope), layer(&registry), timed).layer(respond);
     service.oneshot(request("GET", "/")).await.unwrap();
@@ -211,7 +212,8 @@ fn series_can_be_removed_and_can_expire_under_a_layer() {
         let metric = registry.metric("http_requests_total", "Completed requests.");
         let metric = if expires { metric.expire_after(Duration::from_secs(1)) } else { metric };
         let requests: Family<Counter, 3> = metric.family(["method", "route", "status"]).unwrap();
-        let respond = service_fn(async |_: Request<()>| Ok::<_, Infallible>(Response::new(())));
+        let respond =
+            service_fn(async |_: Request<()>| Ok::<_, Infallible>(Response::new(String::new())));
         let service = HttpLayer::new(&registry).unwrap().layer(respond);
         for _ in 0..2 {
             service.clone().oneshot(request("GET", "/")).now_or_never().unwrap().unwrap();
@@ -232,7 +234,8 @@ fn series_can_be_removed_and_can_expire_under_a_layer() {
 fn a_request_to_a_known_route_does_not_allocate() {
     use futures_util::FutureExt as _;
     let layer = set_up().1.latency(http::Method::GET, "unmatched", Duration::from_secs(60));
-    let respond = |_: Request<()>| std::future::ready(Ok::<_, Infallible>(Response::new(())));
+    let respond =
+        |_: Request<()>| std::future::ready(Ok::<_, Infallible>(Response::new(String::new())));
     let service = layer.layer(service_fn(respond));
     for method in ["GET", "PUT"] {
         let [first, second] = [(); 2].map(|()| service.clone().oneshot(request(method, "/")));
@@ -262,7 +265,7 @@ async fn the_layer_records_into_a_bundle() {
             if request.method() == "PUT" {
                 std::future::pending::<()>().await;
             }
-            Ok::<_, Infallible>(Response::builder().status(204).body(()).unwrap())
+            Ok::<_, Infallible>(Response::builder().status(204).body(String::new()).unwrap())
         }));
         service.clone().oneshot(users_request("GET")).await.unwrap();
         service.clone().oneshot(users_request("GET")).await.unwrap();

@@ -46,7 +46,8 @@ fn a_stream_that_is_dropped_suffers_only_if_its_client_has_waited_in_vain() {
                 let request = request.header("grpc-timeout", "10S").body(upload).unwrap();
                 let response = HttpLayer::new(&scope).unwrap().layer(handler).call(request);
                 let mut client = Box::pin(async {
-                    axum::body::to_bytes(response.await.unwrap().into_body(), usize::MAX).await
+                    axum::body::to_bytes(Body::new(response.await.unwrap().into_body()), usize::MAX)
+                        .await
                 });
                 assert!(client.as_mut().now_or_never().is_none());
                 process.clock.advance(seconds * SECOND);
@@ -98,7 +99,8 @@ impl<'a> Exchange<'a> {
         let request = request.body(Body::from_stream(messages));
         let service = service_fn(|it: Request<Body>| handler(it.into_body()).map(Ok::<_, ()>));
         let response = layer.layer(service).call(request.unwrap());
-        let client: Client = Box::pin(async { read(response.await.unwrap().into_body()).await });
+        let client: Client =
+            Box::pin(async { read(Body::new(response.await.unwrap().into_body())).await });
         let mut exchange = Exchange { process, case, client: Some(client), upload: Some(upload) };
         exchange.poll();
         exchange

@@ -53,9 +53,7 @@ tachometer::global!(static STORE: StoreMetrics);
 enum Order {
     /// Outermost, with a call of `Router::layer` for each layer.
     LastOnRouter,
-    /// First in a `ServiceBuilder`, with `follow_bodies`.
-    FirstAndFollowing,
-    /// The same without `follow_bodies`.
+    /// First in a `ServiceBuilder`.
     First,
     /// Below tracing and compression, and above the timeout and the interceptor.
     Between,
@@ -164,10 +162,9 @@ async fn start_servers(order: Order, ours: HttpLayer) -> (SocketAddr, SocketAddr
     let trace = TraceLayer::new_for_http().make_span_with(span_of::<Body>);
     let compress = CompressionLayer::new();
     let time_out = TimeoutLayer::with_status_code(StatusCode::REQUEST_TIMEOUT, TIMEOUT);
-    let (layer, following) = (ours.clone(), ours.clone().follow_bodies());
+    let layer = ours.clone();
     let app = match order {
         Order::LastOnRouter => pages().layer(time_out).layer(compress).layer(trace).layer(layer),
-        Order::FirstAndFollowing => pages().layer((following, trace, compress, time_out)),
         Order::First => pages().layer((layer, trace, compress, time_out)),
         Order::Between => pages().layer((trace, compress, layer, time_out)),
         Order::Innermost => pages().layer((trace, compress, time_out, layer)),
@@ -194,7 +191,6 @@ async fn start_servers(order: Order, ours: HttpLayer) -> (SocketAddr, SocketAddr
             let trace = TraceLayer::new_for_grpc().make_span_with(span_of::<Body>);
             serve!(calls.layer(intercept).layer(trace).layer(ours))
         }
-        Order::FirstAndFollowing => serve!(calls, ours.follow_bodies(), trace, intercept),
         Order::First => serve!(calls, ours, trace, intercept),
         Order::Between | Order::AroundRouter => serve!(calls, trace, ours, intercept),
         Order::Innermost => serve!(calls, trace, intercept, ours),
@@ -436,15 +432,12 @@ fn compare(order: Order, engine: &Engine, entries: &[Entry]) {
     let (mut requests, mut spans, mut outcomes) = (Totals::new(), Totals::new(), Log::default());
     for entry in entries {
         add(&mut spans, &[entry.path], entry.took);
-        let (mut route, mut status, mut took) = (entry.path, &*entry.status, entry.took);
+        let (mut route, mut status, took) = (entry.path, &*entry.status, entry.took);
         let mut results = entry.results();
         // The manual states what each of these orders cannot see.
         match order {
             Order::Innermost if status == "401" => continue,
             Order::Innermost if status == "408" => status = "cancelled",
-            Order::First if is_stream(route) => {
-                (status, took, results) = ("200", Duration::ZERO, &["ok"]);
-            }
             Order::AroundRouter if !is_grpc(route) => {
                 route = "unmatched";
                 // That route has no latency.
@@ -500,14 +493,8 @@ fn the_last_layer_of_a_router_is_exact() {
 
 #[test]
 #[ignore = "slow"]
-fn the_first_layer_of_a_stack_is_exact_if_it_follows_bodies() {
-    check(Order::FirstAndFollowing, None);
-}
-
-#[test]
-#[ignore = "slow"]
-fn the_first_layer_of_a_stack_warns_if_it_does_not_follow_bodies() {
-    check(Order::First, Some(".follow_bodies()"));
+fn the_first_layer_of_a_stack_is_exact() {
+    check(Order::First, None);
 }
 
 #[test]
