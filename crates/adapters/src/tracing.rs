@@ -376,13 +376,41 @@ impl MetricsLayer {
     /// Returns the trace that the [`Builder::exemplars_from`] callback gives for a span. Calls it
     /// only while the trace is unknown, and without the span's lock.
     #[inline]
-    fn trace_from_callback(&self, id: &Id, place: &Place<'_, SpanState>) -> Option<TraceContext> {
+    fn trace_from_callback<S>(
+        &self,
+        id: &Id,
+        place: &Place<'_, SpanState>,
+        context: &Context<'_, S>,
+    ) -> Option<TraceContext>
+    where
+        S: Subscriber + for<'a> LookupSpan<'a>,
+    {
         let callback = self.settings.trace_callback?;
         place.with(|state| state.trace).or_else(|| {
-            let dispatch = self.dispatch.get()?.upgrade()?;
+            let dispatch =
+                self.dispatch.get().or_else(|| self.find_dispatch(id, context))?.upgrade()?;
             // Spans are exited and closed in destructors, where a panic can abort the process.
             catch_unwind(AssertUnwindSafe(|| callback(id, &dispatch))).ok()?
         })
+    }
+
+    /// Finds the subscriber of a layer that was not told about it: one that `reload` has swapped in, or
+    /// one in an `Option` or a `Vec` before tracing-subscriber 0.3.24.
+    ///
+    /// The thread's default may be another subscriber, in which `id` is another span. It is this layer's
+    /// if a mark on the span can be seen through it.
+    #[cold]
+    fn find_dispatch<S>(&self, id: &Id, context: &Context<'_, S>) -> Option<&WeakDispatch>
+    where
+        S: Subscriber + for<'a> LookupSpan<'a>,
+    {
+        struct SeenBy(usize);
+        let address = std::ptr::from_ref(self).addr();
+        context.span(id)?.extensions_mut().replace(SeenBy(address));
+        let dispatch = tracing_core::dispatcher::get_default(Dispatch::clone);
+        let span = dispatch.downcast_ref::<S>()?.span(id)?;
+        let is_own = span.extensions().get::<SeenBy>()?.0 == address;
+        is_own.then(|| self.dispatch.get_or_init(|| dispatch.downgrade()))
     }
 
     /// Returns the trace in the `trace_id` and `span_id` fields of a span, or of its nearest
@@ -478,10 +506,10 @@ impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for MetricsLayer {
         }
     }
 
-    fn on_exit(&self, id: &Id, _: Context<'_, S>) {
+    fn on_exit(&self, id: &Id, context: Context<'_, S>) {
         ancestry::exit(id);
         let Some(place) = self.open_spans.find(id) else { return };
-        let trace = self.trace_from_callback(id, &place);
+        let trace = self.trace_from_callback(id, &place, &context);
         place.with(|state| {
             state.times.exit(ancestry::is_newest(id));
             state.ancestry.note_exit();
@@ -491,7 +519,7 @@ impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for MetricsLayer {
 
     fn on_close(&self, id: Id, context: Context<'_, S>) {
         let Some(place) = self.open_spans.find(&id) else { return };
-        let trace = self.trace_from_callback(&id, &place);
+        let trace = self.trace_from_callback(&id, &place, &context);
         let trace = trace.or_else(|| self.trace_from_fields(&id, &place, &context));
         // Nothing else uses a span that closes, so its lock can be held while it is recorded.
         let (end, ancestry) = place.with(|state| {

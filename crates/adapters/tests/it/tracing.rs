@@ -244,6 +244,42 @@ fn exemplars_come_from_another_layer() {
     }
 }
 
+#[test]
+fn exemplars_come_from_another_layer_if_this_one_is_wrapped() {
+    use tracing::Dispatch;
+    use tracing_subscriber::reload;
+    type Wrap = fn(MetricsLayer) -> Dispatch;
+    let base = || tracing_subscriber::registry().with(Telemetry);
+    let wrappers: [Wrap; 3] = [
+        |layer| tracing_subscriber::registry().with(Some(layer)).with(Telemetry).into(),
+        |layer| tracing_subscriber::registry().with(Telemetry).with(vec![layer]).into(),
+        |layer| {
+            let (place, handle) = reload::Layer::new(None::<MetricsLayer>);
+            let dispatch = tracing_subscriber::registry().with(Telemetry).with(place).into();
+            handle.reload(Some(layer)).unwrap();
+            dispatch
+        },
+    ];
+    for (index, wrap) in wrappers.into_iter().enumerate() {
+        let registry = Registry::new();
+        let builder = MetricsLayer::builder().exemplars_from(|id, dispatch| {
+            let span = dispatch.downcast_ref::<tracing_subscriber::Registry>()?.span(id)?;
+            span.extensions().get().map(|Data(context)| *context)
+        });
+        let dispatch = wrap(builder.build(&registry).unwrap());
+        // The first span ends under another subscriber, in which its ID belongs to a span with a trace.
+        let stray = tracing::dispatcher::with_default(&dispatch, || tracing::info_span!("stray"));
+        tracing::subscriber::with_default(base(), || {
+            let _other = tracing::info_span!("other");
+            drop(stray);
+        });
+        tracing::dispatcher::with_default(&dispatch, || {
+            tracing::info_span!("request").in_scope(|| {});
+        });
+        assert_eq!(exemplars_of(&registry, "request"), exemplar(TRACE, SPAN), "{index}");
+    }
+}
+
 /// The exemplars have the IDs that the real OpenTelemetry layer exports, whether that layer comes
 /// before or after `MetricsLayer`.
 #[test]
