@@ -11,8 +11,8 @@ use crate::evidence::{
 use crate::finding::cause::{DISK, NETWORK, STATE_MACHINE, UNKNOWN};
 use crate::finding::fault::Strength::{Gone, Recovered, Slow};
 use crate::finding::fault::{
-    Elections, GroupFault, Harm, LinkProblem, NodeFault, Running, Saturation, Starvation, Strength,
-    Unexplained,
+    Elections, GroupFault, Harm, LinkProblem, LinkProblems, NodeFault, Running, Saturation,
+    Starvation, Strength, Unexplained,
 };
 use crate::finding::{Finding, Node};
 use std::collections::BTreeSet;
@@ -698,7 +698,8 @@ impl<'a> GroupFindings<'a> {
     }
 
     fn suspect_leader(&mut self, leader: &'a Replica, troubled: &[&str], are_all: bool) {
-        let Some(problem) = self.link_problem(leader, troubled[0]) else { return };
+        let problem_of = |&id: &&str| Some((id.to_owned(), self.link_problem(leader, id)?));
+        let problems = LinkProblems(troubled.iter().filter_map(problem_of).collect());
         let followers = Vec::from_iter(troubled.iter().map(|&id| id.to_owned()));
         let is_running = |&id: &&str| {
             let replica = self.peer(id);
@@ -711,11 +712,11 @@ impl<'a> GroupFindings<'a> {
         } else if troubled.iter().all(|id| self.had_own_stall(leader, id)) {
             GroupFault::TroubleAfterStall { leader: leader.id.clone(), followers }
         } else if are_all && leader.is_serving && leader.has_only_slow_links {
-            GroupFault::AlwaysSlowLinks(problem)
+            GroupFault::AlwaysSlowLinks(problems)
         } else if are_all && troubled.len() > 1 && troubled.iter().all(has_leader) {
             // The followers still have a leader, so blame the leader's links. If the whole network
             // failed, they would be without one.
-            let fault = NodeFault::BadLinksToFollowers { followers, problem };
+            let fault = NodeFault::BadLinksToFollowers(problems);
             self.faulty.insert(&leader.id, Node::of(self.evidence, leader).finding(fault));
             return;
         } else {

@@ -5,7 +5,7 @@
 
 use crate::evidence::queries::FREQUENT_SHARE;
 use crate::evidence::{Evidence, Follower, Operations, Process, Replica, ScrapeFailure, mean};
-use crate::finding::fault::{NodeFault, Starvation, Storage, Strength};
+use crate::finding::fault::{NodeFault, Slowness, Starvation, Storage, Strength};
 use crate::finding::{Finding, Node};
 use tachometer_catalogue::thresholds::{
     AWAITED_SHARE, PAUSED_SHARE, PEER_RATIO, STARVED_SHARE, WAITED_SHARE,
@@ -314,12 +314,16 @@ fn are_alike(append: f64, apply: f64) -> bool {
 fn exceeds_limits(_: &Evidence, replica: &Replica) -> Option<NodeFault> {
     let (append, apply) = (replica.appends.slow, replica.applies.slow);
     let may_mix = replica.has_ready_loop && !replica.counts_slow_turns;
+    let (longest_append, longest_apply) = (replica.appends.longest, replica.applies.longest);
+    let exceeds = |storage, reached, longest| {
+        Some(NodeFault::ExceedsLimit(storage, Slowness { reached, longest }))
+    };
     if may_mix && are_alike(append, apply) {
-        Some(NodeFault::ExceedsLimit(Storage::Either, append.max(apply)))
+        exceeds(Storage::Either, append.max(apply), longest_append.max(longest_apply))
     } else if append > 0.0 && !(may_mix && apply > append) {
-        Some(NodeFault::ExceedsLimit(Storage::Log, append))
+        exceeds(Storage::Log, append, longest_append)
     } else if apply > 0.0 {
-        Some(NodeFault::ExceedsLimit(Storage::StateMachine, apply))
+        exceeds(Storage::StateMachine, apply, longest_apply)
     } else {
         None
     }

@@ -56,6 +56,19 @@ pub(crate) enum LinkProblem {
     Errors(f64),
 }
 
+/// What a leader sees on its links to several followers, with the ID of each.
+#[derive(Clone, Debug)]
+pub(crate) struct LinkProblems(pub(crate) Vec<(String, LinkProblem)>);
+
+/// How long slow operations take.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Slowness {
+    /// A time that some of them reach, such as a percentile or a mean.
+    pub(crate) reached: f64,
+    /// The longest time, or 0 if that is unknown.
+    pub(crate) longest: f64,
+}
+
 /// The timing of a running node's appends, which a sentence cites to show that its disk works.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Running {
@@ -90,7 +103,7 @@ pub(crate) enum NodeFault {
     FatalError,
     StoppedLoop(f64),
     Stuck(Storage, f64),
-    ExceedsLimit(Storage, f64),
+    ExceedsLimit(Storage, Slowness),
     SlowerThanPeers { storage: Storage, own: f64, usual: f64 },
     SlowTurns(f64),
     BuildsSnapshot(f64),
@@ -104,7 +117,7 @@ pub(crate) enum NodeFault {
     LeadsAnotherMembership { leader: String },
     CutOff { running: Running, leader: String, time: f64 },
     BadLink { running: Running, leader: String, problem: LinkProblem },
-    BadLinksToFollowers { followers: Vec<String>, problem: LinkProblem },
+    BadLinksToFollowers(LinkProblems),
     SilentLoop { silence: f64, leader: String, problem: LinkProblem },
     HadSilentLoop,
     NotKeepingUp { leader: String, problem: LinkProblem, is_visible: bool },
@@ -164,7 +177,7 @@ impl NodeFault {
             Self::LeadsAnotherMembership { .. } => (SPLIT_BRAIN, Gone),
             Self::CutOff { .. }
             | Self::BadLink { problem: LinkProblem::Silent(_), .. }
-            | Self::BadLinksToFollowers { .. } => (NETWORK, Unreachable),
+            | Self::BadLinksToFollowers(_) => (NETWORK, Unreachable),
             Self::BadLink { .. } => (NETWORK, Slow),
             Self::SilentLoop { .. } => (UNKNOWN, Stuck),
             Self::UnscrapedButHeard { .. }
@@ -228,7 +241,7 @@ impl Display for NodeFault {
                 duration(*age)
             ),
             Self::Stuck(storage, age) => write_stuck(f, *storage, *age),
-            Self::ExceedsLimit(storage, time) => write_slow(f, *storage, *time),
+            Self::ExceedsLimit(storage, slowness) => write_slow(f, *storage, *slowness),
             Self::SlowerThanPeers { storage, own, usual } => {
                 write_slower(f, *storage, *own, *usual)
             }
@@ -277,12 +290,12 @@ impl Display for NodeFault {
                 f,
                 "has a network problem: {running}, but its leader, node {leader}, sees {problem}"
             ),
-            Self::BadLinksToFollowers { followers, problem } => write!(
-                f,
-                "has a network problem: its followers ({}) are healthy, but from all of them \
-                 it sees {problem}",
-                followers.join(", ")
-            ),
+            Self::BadLinksToFollowers(problems) => {
+                write!(
+                    f,
+                    "has a network problem: its followers are healthy, but it sees {problems}"
+                )
+            }
             Self::SilentLoop { silence, leader, problem } => write!(
                 f,
                 "has a silent loop: it has not run for {}, while its leader, node {leader}, \
@@ -364,14 +377,18 @@ fn write_stuck(f: &mut Formatter<'_>, storage: Storage, age: f64) -> fmt::Result
     }
 }
 
-fn write_slow(f: &mut Formatter<'_>, storage: Storage, time: f64) -> fmt::Result {
-    let time = duration(time);
+fn write_slow(f: &mut Formatter<'_>, storage: Storage, slowness: Slowness) -> fmt::Result {
+    let time = if slowness.longest >= slowness.reached {
+        format!("up to {}", duration(slowness.longest))
+    } else {
+        format!("{} or more at times", duration(slowness.reached))
+    };
     match storage {
-        Storage::Log => write!(f, "has a slow disk: log appends take up to {time}"),
+        Storage::Log => write!(f, "has a slow disk: log appends take {time}"),
         Storage::StateMachine => {
-            write!(f, "has a slow state machine: applying a batch takes up to {time}")
+            write!(f, "has a slow state machine: applying a batch takes {time}")
         }
-        Storage::Either => write!(f, "takes up to {time} for a Ready, and {DISK_OR_STATE_MACHINE}"),
+        Storage::Either => write!(f, "takes {time} for a Ready, and {DISK_OR_STATE_MACHINE}"),
     }
 }
 
@@ -424,6 +441,26 @@ impl Display for LinkProblem {
     }
 }
 
+impl Display for LinkProblems {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        // Followers share a phrase only if it has the same figures for each.
+        let mut phrases: Vec<(String, Vec<&str>)> = Vec::new();
+        for (follower, problem) in &self.0 {
+            let problem = problem.to_string();
+            match phrases.iter_mut().find(|(other, _)| *other == problem) {
+                Some((_, followers)) => followers.push(follower),
+                None => phrases.push((problem, vec![follower])),
+            }
+        }
+        for (index, (problem, followers)) in phrases.iter().enumerate() {
+            let separator = if index == 0 { "" } else { ", and " };
+            let nodes = if followers.len() == 1 { "node" } else { "nodes" };
+            write!(f, "{separator}{problem} ({nodes} {})", followers.join(", "))?;
+        }
+        Ok(())
+    }
+}
+
 impl Display for Running {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         match *self {
@@ -448,7 +485,7 @@ pub(crate) enum GroupFault {
 
     // The group's leader has trouble with its followers.
     CutLink { leader: String, follower: String, reached: String },
-    AlwaysSlowLinks(LinkProblem),
+    AlwaysSlowLinks(LinkProblems),
     FailingNetwork { leader: String, followers: Vec<String> },
     TroubleReaching { leader: String, followers: Vec<String> },
     TroubleAfterStall { leader: String, followers: Vec<String> },
@@ -611,10 +648,10 @@ impl Display for GroupFault {
                 "The link between nodes {leader} and {follower} is failing: both are running, \
                  and both reach node {reached}."
             ),
-            Self::AlwaysSlowLinks(problem) => write!(
+            Self::AlwaysSlowLinks(problems) => write!(
                 f,
                 "The links between the nodes have always been slow: the leader sees \
-                 {problem}; if that is normal, raise the expected latency."
+                 {problems}; if that is normal, raise the expected latency."
             ),
             Self::FailingNetwork { leader, followers } => write!(
                 f,
@@ -641,7 +678,7 @@ impl Display for GroupFault {
             Self::Overload { commit_rate, saturation, harm } => {
                 let effect = match *harm {
                     Harm::Fail { share } => format!("{} of the writes fail", percent(share)),
-                    Harm::Late(time) => format!("writes take up to {}", duration(time)),
+                    Harm::Late(time) => format!("some writes take {} or more", duration(time)),
                 };
                 write!(
                     f,
@@ -819,4 +856,30 @@ pub(crate) fn duration(seconds: f64) -> String {
 
 pub(crate) fn percent(share: f64) -> String {
     format!("{:.0} %", share.min(1.0) * 100.0)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_longest_time_follows_up_to() {
+        let sentence = |longest| {
+            NodeFault::ExceedsLimit(Storage::Log, Slowness { reached: 0.107, longest }).to_string()
+        };
+        assert_eq!(sentence(0.394), "has a slow disk: log appends take up to 394 ms");
+        assert_eq!(sentence(0.0), "has a slow disk: log appends take 107 ms or more at times");
+    }
+
+    #[test]
+    fn each_link_has_its_own_problem() {
+        let (slow, failing) = (LinkProblem::Slow(0.2), LinkProblem::Errors(0.5));
+        let links = [("2", slow), ("3", failing), ("4", slow)];
+        let links = LinkProblems(links.map(|(id, problem)| (id.to_owned(), problem)).into());
+        assert_eq!(
+            NodeFault::BadLinksToFollowers(links).to_string(),
+            "has a network problem: its followers are healthy, but it sees round trips of at least \
+             200 ms (nodes 2, 4), and errors for 50 % of its requests (node 3)"
+        );
+    }
 }

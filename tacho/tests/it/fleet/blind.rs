@@ -138,7 +138,7 @@ fn the_expected_latency_reaches_the_diagnosis() {
     let backend = Server::live(cluster(1, &[]).with(&labels, &samples), None);
     let fleet = reading(&backend.url, |it| it.expected_latency = Some(Duration::from_millis(10)));
     wait_for_json(&fleet, "/api/v1/alerts", |it| {
-        it.to_string().contains("log appends take up to 50")
+        it.to_string().contains("log appends take 50 ms or more")
     });
     fleet.stop();
 }
