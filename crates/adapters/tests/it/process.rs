@@ -235,7 +235,10 @@ fn counters_continue_or_end_after_the_process_drops_its_privileges() {
         };
         let has_new_root = std::os::unix::fs::chroot(directory).is_ok();
         // SAFETY: neither call takes a pointer. Only root can make the first.
-        unsafe { (libc::setuid(65_534), libc::prctl(libc::PR_SET_DUMPABLE, 0)) };
+        unsafe {
+            libc::setuid(65_534);
+            libc::prctl(libc::PR_SET_DUMPABLE, 0);
+        }
         file.write_all(&black_box(vec![7; 8 << 20])).unwrap();
 
         let (least, now, most) = (written(), engine.refresh(), written());
