@@ -2,11 +2,13 @@
 
 mod allocations;
 mod bodies;
+mod clock_change;
 mod exemplars;
 #[cfg(unix)]
 mod forked;
 mod grpc;
 mod increases;
+mod limits;
 mod metrics;
 mod metrics_compat;
 mod metrics_idle;
