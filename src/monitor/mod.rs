@@ -21,6 +21,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 use tachometer_alerting::health::Health;
 use tachometer_alerting::notify::Notifier;
+use tachometer_alerting::notify::limits::DEFAULT_NOTIFY_FLUSH_LIMIT;
 use tachometer_alerting::rules::{RuleFile, RuleManager};
 use tachometer_config::{Canaries, Config};
 use tachometer_engine::diagnostics::{Level, log_message};

@@ -8,6 +8,7 @@
 use super::protocol::Payload;
 use super::route::Route;
 use super::validated::ValidatedTarget;
+use crate::limits::MAX_PUSH_TARGETS;
 use std::collections::VecDeque;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::Arc;
@@ -16,7 +17,6 @@ use tachometer_engine::adapter::{attached_to_root, forks};
 use tachometer_engine::columns::RemovedSeries;
 use tachometer_engine::{Registry, Snapshot};
 use tachometer_net::secret::Credential;
-use tachometer_support::limits::MAX_PUSH_TARGETS;
 use tachometer_support::sync::ForkLock;
 
 /// The most positions that a registry keeps. Each may hold a snapshot, so the oldest is forgotten.

@@ -8,7 +8,7 @@ use tachometer::rules::{AlertState, RuleFile, RuleManager, Silence};
 use tachometer::testing::ProcessMemory;
 use tachometer::testing::artifact::{Artifact, Fact, Run, Status};
 use tachometer::{
-    Counter, Encoder, Engine, Family, Gauge, Histogram, History, JsonEncoder, JsonSnapshot,
+    Counter, Encoder, Engine, FamilyOf, Gauge, Histogram, History, JsonEncoder, JsonSnapshot,
     JsonValue, ManualClock, Precision, Pusher, Registry, Target, Unit, UpDownCounter,
 };
 use test_support::loopback::wait_until;
@@ -54,7 +54,7 @@ struct Life {
     level: Gauge,
     queue: UpDownCounter,
     latency: Histogram,
-    sent: Family<Counter, 1>,
+    sent: FamilyOf<Counter, [String; 1]>,
     peer: Option<Counter>,
     generation: u64,
 }
@@ -73,7 +73,8 @@ impl Life {
             sent: registry
                 .metric("sent_bytes_total", "By peer.")
                 .unit(Unit::Bytes)
-                .family(["peer"])?,
+                .keys(["peer"])
+                .family_of()?,
             engine: Engine::builder()
                 .registry(&registry)
                 .manual(&clock)

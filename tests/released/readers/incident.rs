@@ -30,10 +30,10 @@ fn start_monitor(
     server: &FakeServer,
     keys: &str,
 ) -> Result<Monitor> {
-    let (mut config, shared) = Config::parse_all(&format!("[rules]\n{keys}\n[alerts]\ncpu = 0.9"))?;
+    let mut config = Config::parse(&format!("[rules]\n{keys}\n[alerts]\ncpu = 0.9"))?;
     config.history.directory = Some(folder.join("history"));
     config.rules.state_file = Some(folder.join("alerts.json"));
-    let monitor = Monitor::builder().config(config, shared).registry(registry).manual(clock);
+    let monitor = Monitor::builder().config(config).registry(registry).manual(clock);
     let webhook = Webhook::new(origin(server) + "/").time_limit(MINUTE);
     Ok(monitor.process_metrics(false).notify("pager", webhook).start_without_listener()?)
 }

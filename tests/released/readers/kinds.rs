@@ -11,8 +11,8 @@ use std::time::Duration;
 use tachometer::query::{Answer, Query, Settings};
 use tachometer::source::{self, PageFormat, PollSettings, Samples, SourceError, Sources};
 use tachometer::{
-    Buckets, Encoder, Engine, History, JsonEncoder, JsonSnapshot, JsonValue, ManualClock, Registry,
-    Snapshot, SummarySettings, TextEncoder, Unit,
+    Buckets, Encoder, Engine, FloatCounter, History, JsonEncoder, JsonSnapshot, JsonValue,
+    ManualClock, Registry, Snapshot, SummarySettings, TextEncoder, Unit,
 };
 
 use crate::Result;
@@ -144,7 +144,10 @@ fn write(folder: &Path) -> Result {
     let registry = Registry::new();
     let orders = registry.metric("orders_total", "Orders.").float_counter()?;
     let busy = registry.metric("busy_seconds_total", "Busy time.").float_counter()?;
-    let spending = registry.metric("spent_total", "Money.").float_counter_family(&["shop"])?;
+    let spending = registry
+        .metric("spent_total", "Money.")
+        .keys(["shop"])
+        .family_of::<FloatCounter, Vec<String>>()?;
     let waits = registry.metric("wait_seconds", "Waits.").float_histogram(&[0.25, 1.5])?;
     let scores = registry.metric("score", "Scores.").float_histogram(&[-0.875, 0.5])?;
     let pauses = registry.summary("pause_seconds", "Pauses.", SummarySettings::new())?;

@@ -37,7 +37,7 @@ fn write(folder: &Path) -> Result {
     let scope = registry.scope([("group", "orders/7")])?;
     let metric = |name| scope.metric(name, "Writes.").unit(Unit::Nanoseconds);
     let by_stage: EnumFamily<Histogram, Stage> = metric("write_stage_seconds").enum_family()?;
-    let writes = Stages::new(&metric("write_seconds").histogram()?, &by_stage)?;
+    let writes = Stages::with_timing(&metric("write_seconds").timing()?, &by_stage)?;
     let queue = scope.metric("queue_length", "Jobs waiting.").peak_gauge()?;
     let spent = scope.metric("spent_total", "Money.").float_counter()?;
 

@@ -36,10 +36,10 @@ fn run(
     node.set_role(1, Role::Leader);
     node.committed(0);
 
-    let (mut config, shared) = Config::parse_all("[rules.external_labels]\ninstance = 'n1'")?;
+    let mut config = Config::parse("[rules.external_labels]\ninstance = 'n1'")?;
     config.history.directory = Some(folder.join("history"));
     config.rules.state_file = Some(folder.join("alerts.json"));
-    let monitor = Monitor::builder().config(config, shared).registry(&registry).manual(clock);
+    let monitor = Monitor::builder().config(config).registry(&registry).manual(clock);
     let webhook = Webhook::new(origin(server) + "/").time_limit(MINUTE);
     let monitor =
         monitor.process_metrics(false).notify("pager", webhook).start_without_listener()?;

@@ -358,11 +358,6 @@ impl HttpLayer {
         HttpLayer { routes: Routes::new(settings), ..self }
     }
 
-    /// Returns the layer as it is, because every layer follows [bodies](self#bodies) to their end.
-    pub fn follow_bodies(self) -> HttpLayer {
-        self
-    }
-
     tachometer_engine::setters! {
         /// Sets the function that finds a request's route template, such as `/users/{id}`. The
         /// function must return values from a fixed set, because each value creates series.

@@ -211,7 +211,8 @@ fn series_can_be_removed_and_can_expire_under_a_layer() {
         let engine = test_support::manual_engine_with_clock(&registry, &clock);
         let metric = registry.metric("http_requests_total", "Completed requests.");
         let metric = if expires { metric.expire_after(Duration::from_secs(1)) } else { metric };
-        let requests: FamilyOf<Counter, [String; 3]> = metric.keys(["method", "route", "status"]).family_of().unwrap();
+        let requests: FamilyOf<Counter, [String; 3]> =
+            metric.keys(["method", "route", "status"]).family_of().unwrap();
         let respond =
             service_fn(async |_: Request<()>| Ok::<_, Infallible>(Response::new(String::new())));
         let service = HttpLayer::new(&registry).unwrap().layer(respond);

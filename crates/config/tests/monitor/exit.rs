@@ -233,7 +233,7 @@ fn a_target_that_refuses_or_hangs_does_not_keep_the_process_alive() {
 fn victoria_metrics_stores_the_result_of_each_job() {
     if let Some((count, builder)) = child() {
         start(builder);
-        FAILURES.add(count.parse().unwrap());
+        FAILURES.add(count.parse::<u64>().unwrap());
         exit(1);
     }
     let address = free_address();

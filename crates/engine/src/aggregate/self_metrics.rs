@@ -14,8 +14,8 @@ use crate::record::bundle::BundleField;
 use crate::registry::{Registry, is_registered};
 use crate::time::clock;
 use crate::{
-    Buckets, Counter, EnumFamily, Error, FamilyOf, Gauge, Histogram, Kind, LabelEnum as _, MetricBuilder,
-    Snapshot, Straggler, Unit,
+    Buckets, Counter, EnumFamily, Error, FamilyOf, Gauge, Histogram, Kind, LabelEnum as _,
+    MetricBuilder, Snapshot, Straggler, Unit,
 };
 use std::time::Duration;
 use tachometer_kernel::Statistic::{

@@ -7,6 +7,7 @@ use super::mailbox::Mailbox;
 use super::metrics::Manager as ManagerMetrics;
 use super::state_file::{LoadResult, SavedState, StateFile};
 use crate::rules::evaluate::duration_to_ms;
+use crate::rules::limits::EXIT_TIMEOUT;
 use crate::rules::{RuleFile, RuleObserver, RuleSettings, Rules};
 use arc_swap::ArcSwap;
 use std::path::PathBuf;
@@ -15,7 +16,6 @@ use tachometer_engine::runtime::{EngineExt as _, register_self_metrics};
 use tachometer_engine::{Engine, Error};
 use tachometer_history::History;
 use tachometer_query::{Labels, Source};
-use tachometer_support::limits::DEFAULT_NOTIFY_FLUSH_LIMIT;
 use tachometer_support::sync::Mutex;
 use tachometer_support::worker::Worker;
 
@@ -202,7 +202,7 @@ impl RuleManagerBuilder {
         // With `export_worst`, the engine exports only the worst values of a label, such as the
         // worst Raft groups. Give it the active alerts, which it uses to rank those values.
         handle.rank_by_alerts(subscriber.clone());
-        handle.finish_at_exit(subscriber.clone(), DEFAULT_NOTIFY_FLUSH_LIMIT);
+        handle.finish_at_exit(subscriber.clone(), EXIT_TIMEOUT);
         handle.subscribe(subscriber, |_, _| {});
         Ok(RuleManager { evaluator, thread })
     }
