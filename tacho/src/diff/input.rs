@@ -85,6 +85,9 @@ fn source(url: &str, credentials: &Credentials) -> anyhow::Result<PageSource> {
     let flags = credentials.flags(None);
     let mut builder = PageSource::builder("diff", url).formats(FORMATS);
     let has_header = flags.headers.iter().any(|it| it.0.eq_ignore_ascii_case("authorization"));
+    if has_header && (flags.token.is_some() || flags.user.is_some()) {
+        bail!("give an Authorization header or other credentials, but not both");
+    }
     let default_token = flags.default_token.filter(|_| !has_header);
     match (flags.user, flags.password) {
         (Some(user), Some(password)) => {
