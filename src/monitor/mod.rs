@@ -27,6 +27,7 @@ use tachometer_config::{Canaries, Config};
 use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_engine::{Engine, Error, ManualClock};
 use tachometer_history::History;
+use tachometer_net::url::Url;
 use tachometer_query::Settings;
 use tachometer_serve::{Listener, ListenerBuilder};
 use tachometer_support::sync::Mutex;
@@ -103,6 +104,13 @@ impl Monitor {
 
     fn listener_builder(&self) -> Result<ListenerBuilder, Error> {
         let mut builder = self.config.listener.builder()?.health(&self.health);
+        // Notifications link to this name, so a browser must be able to open it.
+        if let Ok(url) = Url::parse(&self.config.rules.external_url)
+            && url.authority.host.contains('.')
+            && !url.authority.host.contains(':')
+        {
+            builder = builder.host(url.authority.host.trim_end_matches('.'));
+        }
         if let Some(rules) = self.rules() {
             let mut settings = Settings::default();
             if let Some(clock) = &self.clock {

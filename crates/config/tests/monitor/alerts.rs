@@ -2,11 +2,13 @@
 
 use super::{advance, body, config_file, manual_builder};
 use tachometer::catalogue::raft::RaftMetrics;
+use tachometer::config::Config;
 use tachometer::declare::Alert;
 use tachometer::health::HealthState;
 use tachometer::limits::MAX_PUSH_GONE_SERIES;
 use tachometer::rules::RuleFile;
 use tachometer::{Counter, Gauge, Monitor, Registry};
+use test_support::http::client::Client;
 use test_support::process::isolated_stderr;
 use test_support::push::fake::FakeServer;
 
@@ -281,4 +283,16 @@ fn targets_receive_all_final_values_when_many_series_end_at_once() {
         job.unregister();
     });
     assert_eq!(pushed.lines().filter(|line| line.starts_with("events_total{")).count(), count);
+}
+
+#[test]
+fn a_browser_can_follow_the_link_of_a_notification() {
+    let config = Config::parse("rules.external_url = 'http://node1.example.com:9464/'").unwrap();
+    let monitor = manual_builder(&Registry::new()).0.config(config).start().unwrap();
+    let status = |host: &str| {
+        let mut browser = Client::connect(monitor.listener().unwrap().local_addr());
+        browser.send(format!("GET / HTTP/1.1\r\nHost: {host}\r\nAccept-Language: en\r\n\r\n"));
+        browser.read_head().status
+    };
+    assert_eq!(["node1.example.com:9464", "other.example.com:9464"].map(status), [200, 403]);
 }
