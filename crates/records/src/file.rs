@@ -5,6 +5,7 @@ use std::fs::File;
 use std::io::{self, Read as _, Write as _};
 use std::ops::Deref;
 use std::path::Path;
+use tachometer_support::uninherited::after_parent;
 
 /// An append-only file. A failed write is rolled back, so the file ends with a complete record.
 #[derive(Debug)]
@@ -120,7 +121,7 @@ impl LockedFile {
     /// Returns [`WouldBlock`](io::ErrorKind::WouldBlock) if the file is already locked, or the
     /// operating system's error.
     pub fn new(file: File) -> io::Result<LockedFile> {
-        system::try_lock(&file)?;
+        after_parent(|| system::try_lock(&file))?;
         Ok(LockedFile { file, process_id: std::process::id() })
     }
 

@@ -7,6 +7,7 @@
 use crate::{LockedFile, lock_owner, open_or_create};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
+use tachometer_support::uninherited::Uninherited;
 
 /// The exclusive right to write a file: a lock on `PATH.lock`, which contains the owner's process
 /// ID.
@@ -16,7 +17,7 @@ use std::path::{Path, PathBuf};
 /// writer.
 #[derive(Debug)]
 pub struct WriteLock {
-    lock: LockedFile,
+    lock: Uninherited<LockedFile>,
     lock_path: PathBuf,
 }
 
@@ -44,14 +45,14 @@ impl WriteLock {
             return Err(busy("another process"));
         }
         lock.write_owner();
-        Ok(WriteLock { lock, lock_path })
+        Ok(WriteLock { lock: Uninherited::new(lock), lock_path })
     }
 }
 
 impl Drop for WriteLock {
     fn drop(&mut self) {
         // A forked child inherits this value but does not own the file.
-        if self.lock.is_owner() {
+        if self.lock.with(|lock| Ok(lock.is_owner())).unwrap_or(false) {
             let _ = std::fs::remove_file(&self.lock_path);
         }
     }

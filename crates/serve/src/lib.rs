@@ -63,7 +63,6 @@ mod tests;
 #[cfg(feature = "tls")]
 mod tls;
 mod transport;
-mod uninherited;
 #[cfg(unix)]
 mod unix;
 #[cfg(feature = "promql")]

@@ -2,11 +2,11 @@
 
 use crate::access::Peer;
 use crate::network::Network;
-use crate::uninherited::Uninherited;
 use mio::net::{TcpListener, TcpStream};
 use mio::{Interest, Registry, Token};
 use std::io::{self, Read, Write};
 use std::net::Shutdown;
+use tachometer_support::uninherited::Uninherited;
 #[cfg(unix)]
 use {
     crate::unix::SocketFile,
@@ -29,26 +29,6 @@ impl Stream for Uninherited<TcpStream> {
 impl Stream for Uninherited<UnixStream> {
     fn shutdown_write(&mut self) {
         let _ = self.with(|stream| stream.shutdown(Shutdown::Write));
-    }
-}
-
-impl<S: Read + Send + 'static> Read for Uninherited<S> {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        self.with(|stream| stream.read(buffer))
-    }
-}
-
-impl<S: Write + Send + 'static> Write for Uninherited<S> {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.with(|stream| stream.write(bytes))
-    }
-
-    fn write_vectored(&mut self, slices: &[io::IoSlice<'_>]) -> io::Result<usize> {
-        self.with(|stream| stream.write_vectored(slices))
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        self.with(Write::flush)
     }
 }
 

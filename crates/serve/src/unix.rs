@@ -1,12 +1,12 @@
 //! Binds Unix sockets, and manages their files and permissions.
 
-use crate::uninherited::bind_after_parent;
 use std::fs;
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _, PermissionsExt as _};
 use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::{Path, PathBuf};
 use tachometer_engine::Error;
+use tachometer_support::uninherited::after_parent;
 
 /// The file of a listening socket. It is removed on drop, unless another file has replaced it.
 pub(super) struct SocketFile {
@@ -38,7 +38,7 @@ pub(super) fn bind(path: &Path, mode: u32) -> Result<(UnixListener, SocketFile),
         kind: error.kind(),
         reason: format!("{error}; {}", advice(&error)),
     };
-    let socket = bind_after_parent(|| match UnixListener::bind(path) {
+    let socket = after_parent(|| match UnixListener::bind(path) {
         Err(error) if error.kind() == ErrorKind::AddrInUse => {
             remove_stale(path)?;
             UnixListener::bind(path)

@@ -11,4 +11,5 @@ pub mod own_requests;
 pub mod sort;
 pub mod sorted_map;
 pub mod sync;
+pub mod uninherited;
 pub mod worker;

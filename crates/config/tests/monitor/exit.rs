@@ -202,6 +202,29 @@ fn the_exit_of_a_forked_child_leaves_the_parents_monitor_alone() {
 }
 
 #[test]
+fn a_daemon_takes_over_the_files_of_its_parent() {
+    if let Some((_, builder)) = child() {
+        start(builder);
+        // SAFETY: the parent only exits, as in `daemon`, and a child may start a monitor.
+        unsafe {
+            if libc::fork() != 0 {
+                libc::_exit(0);
+            }
+        }
+        start(child().unwrap().1);
+        FAILURES.add(3);
+        exit(0);
+    }
+    let folder = test_support::http::tools::folder("monitor-daemon-files");
+    let (history, state) = (folder.join("history"), folder.join("alerts.json"));
+    let settings = format!("history.directory = {history:?}\nrules.state_file = {state:?}\n");
+    // This also waits for the daemon, which shares the pipes.
+    run_child("daemon", "exit", &settings);
+    assert_eq!(stored_failures(&history), 3);
+    assert!(std::fs::read_to_string(state).unwrap().contains("Failed"));
+}
+
+#[test]
 fn an_exit_from_a_notification_handler_still_pushes() {
     if let Some((_, builder)) = child() {
         let monitor = start(builder.notify("exit", Callback::new(|_| exit(3))));

@@ -15,6 +15,7 @@ use tachometer_records::{
     LockedFile, StopReason, create_private_directory, is_transient, lock_owner, open_or_create,
 };
 use tachometer_support::sort;
+use tachometer_support::uninherited::Uninherited;
 
 /// The lock file. It marks the directory as containing a history, and is locked while a process
 /// uses the directory.
@@ -23,7 +24,7 @@ const LOCK_FILE_NAME: &str = "tachometer-history.lock";
 /// A directory that this process has locked.
 #[derive(Debug)]
 pub(crate) struct Directory {
-    lock: LockedFile,
+    lock: Uninherited<LockedFile>,
     /// Sorted by segment number, which is the order of creation.
     segments: Vec<SegmentReader>,
     /// Unreadable segments, which still count towards the size limit.
@@ -90,7 +91,7 @@ impl Directory {
         }
 
         let lock = match lock(path)? {
-            Ok(lock) => lock,
+            Ok(lock) => Uninherited::new(lock),
             Err(reason) => return Ok(Err(reason)),
         };
 

@@ -10,6 +10,7 @@ use std::io;
 use std::path::PathBuf;
 use std::time::Instant;
 use tachometer_records::{Checksum, LockedFile, LogFile, seal};
+use tachometer_support::uninherited::Uninherited;
 
 /// The maximum number of buffers that are kept for reuse.
 const MAX_SPARE_BUFFERS: usize = 4;
@@ -66,7 +67,7 @@ pub(super) struct Writer {
     /// The sequence number of the next new segment.
     pub(super) next_number: u64,
     /// Keeps the directory locked for as long as the writer exists.
-    pub(super) _lock: LockedFile,
+    pub(super) _lock: Uninherited<LockedFile>,
 }
 
 impl Writer {

@@ -6,7 +6,6 @@ use crate::access::{HOW_TO_OPEN, Peer};
 use crate::event_loop::EventLoop;
 use crate::service::Service;
 use crate::transport::{Encryption, Socket};
-use crate::uninherited::{Uninherited, bind_after_parent};
 use crate::{Address, Listener, Responder};
 use std::fmt;
 use std::io::{self, ErrorKind};
@@ -17,6 +16,7 @@ use std::sync::Arc;
 use tachometer_engine::diagnostics::{Level, Part, log_message};
 use tachometer_engine::runtime::{EngineExt as _, spawn_error};
 use tachometer_engine::{Engine, Error};
+use tachometer_support::uninherited::{Uninherited, after_parent};
 use tachometer_support::worker::{Mailbox, Worker};
 
 impl ListenerBuilder {
@@ -33,7 +33,7 @@ impl ListenerBuilder {
         address: impl ToSocketAddrs + fmt::Debug,
     ) -> Result<Listener, Error> {
         self.validate(engine)?;
-        let socket = bind_after_parent(|| TcpListener::bind(&address))
+        let socket = after_parent(|| TcpListener::bind(&address))
             .map_err(|error| bind_error(&address, error))?;
         let to_error = |error| start_error(&format!("{address:?}"), error);
         socket.set_nonblocking(true).map_err(to_error)?;
