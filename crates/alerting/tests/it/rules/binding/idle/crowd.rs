@@ -159,7 +159,11 @@ fn many_alerts_have_the_states_and_values_of_a_full_evaluation() {
             lags += 1;
         }
         let bare = |alert| Alert { annotations: Default::default(), ..alert };
-        let [full, short] = [full, short].map(|all| Vec::from_iter(all.into_iter().map(bare)));
+        // The file has the same rules in smaller groups, and so in another order.
+        let [full, short] = [full, short].map(|mut all| {
+            all.sort_by(|a, b| a.labels.cmp(&b.labels));
+            Vec::from_iter(all.into_iter().map(bare))
+        });
         assert_eq!(short, full, "at {second}");
     }
     assert!(most > 3 * GROUPS && lags > 0, "{most}");
