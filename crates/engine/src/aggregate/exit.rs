@@ -6,9 +6,9 @@
 //!
 //! The thread that ends the process may hold any lock, may be one of ours, and may have lost its
 //! thread-locals. It therefore only wakes the thread `tachometer-exit`, and waits for a limited
-//! time. An `abort` is seen by a signal handler, which must not allocate, so the first panic starts
-//! that thread and installs the handler. With `panic = "abort"`, both happen at once, because the
-//! application may replace our panic hook.
+//! time. That thread stands by for as long as there are entries, because it may be impossible to
+//! start later: an `abort` is seen by a signal handler, which must not allocate, and a process may end
+//! because it has run out of threads.
 //!
 //! The atomics hold process IDs, so what a forked child inherits does not apply to it. They are
 //! relaxed, because they publish nothing: locks protect the rest.
@@ -29,6 +29,9 @@ use tachometer_support::sync::{ForkLock, Mutex};
 /// The time that the end of the process allows for the final snapshot and for log messages, beyond
 /// the timeouts of the subscribers.
 const EXIT_GRACE: Duration = Duration::from_millis(500);
+
+/// How often `tachometer-exit` checks whether it is still needed.
+const STANDBY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A subscriber that has something to deliver when the process ends.
 struct Entry {
@@ -67,9 +70,7 @@ pub(super) fn register(core: Weak<Core>, subscriber: Weak<dyn Subscriber>, timeo
     drop(entries);
     OWNER.store(process::id(), Relaxed);
     install_hooks();
-    if cfg!(panic = "abort") {
-        prepare_for_abort();
-    }
+    start_exit_thread();
 }
 
 /// Removes the entries of an engine that was shut down, so that the process does not wait twice for
@@ -83,8 +84,7 @@ fn longest_timeout(entries: &[Entry]) -> Duration {
 }
 
 fn install_hooks() {
-    static HAS_EXIT_HOOK: AtomicBool = AtomicBool::new(false);
-    static HAS_PANIC_HOOK: AtomicBool = AtomicBool::new(false);
+    static HAS_HOOKS: AtomicBool = AtomicBool::new(false);
 
     extern "C" fn on_exit() {
         // A panic that left this function would turn the exit into an abort.
@@ -94,53 +94,54 @@ fn install_hooks() {
         });
     }
 
-    if !HAS_EXIT_HOOK.swap(true, Relaxed) {
-        at_exit(on_exit);
+    if HAS_HOOKS.swap(true, Relaxed) {
+        return;
     }
+    at_exit(on_exit);
+    // Any other abort, such as that of a corrupt heap or a watchdog, must not be delayed.
+    before_abort(|| {
+        if thread::panicking() {
+            finish_and_wait();
+        }
+    });
     // A thread that is panicking cannot change the hook.
-    if !thread::panicking() && !HAS_PANIC_HOOK.swap(true, Relaxed) {
+    if cfg!(panic = "abort") && !HAS_ABORT_HOOK && !thread::panicking() {
         let previous_hook = panic::take_hook();
         panic::set_hook(Box::new(move |info| {
-            prepare_for_abort();
             previous_hook(info);
-            if cfg!(panic = "abort") && !HAS_ABORT_HOOK {
-                finish_and_wait();
-            }
+            finish_and_wait();
         }));
     }
 }
 
-fn prepare_for_abort() {
-    if start_exit_thread() {
-        // Any other abort, such as that of a corrupt heap or a watchdog, must not be delayed.
-        before_abort(|| {
-            if thread::panicking() {
-                finish_and_wait();
-            }
-        });
-    }
-}
-
-/// Starts `tachometer-exit` if there is something to deliver. Returns whether it is running.
-fn start_exit_thread() -> bool {
+/// Starts `tachometer-exit` if there is something to deliver, and it is not running.
+fn start_exit_thread() {
     let this_process = process::id();
     // The calling thread may itself hold the lock.
     let has_entries = || ENTRIES.try_lock().is_none_or(|all| all.iter().any(Entry::is_live));
-    if OWNER.load(Relaxed) != this_process || !has_entries() {
-        return false;
-    }
-    if STANDING_BY.swap(this_process, Relaxed) == this_process {
-        return true;
+    if OWNER.load(Relaxed) != this_process
+        || !has_entries()
+        || STANDING_BY.swap(this_process, Relaxed) == this_process
+    {
+        return;
     }
     let run = move || {
         *EXIT_THREAD.lock() = Some(thread::current());
         while ENDING.load(Relaxed) != this_process {
-            thread::park();
+            let entries = ENTRIES.lock();
+            if !entries.iter().any(Entry::is_live) {
+                // The lock is still held, so whoever adds the next entry starts another thread.
+                return STANDING_BY.store(0, Relaxed);
+            }
+            drop(entries);
+            thread::park_timeout(STANDBY_INTERVAL);
         }
         finish_all();
         STANDING_BY.store(0, Relaxed);
     };
-    spawn_thread("tachometer-exit", run).inspect_err(|_| STANDING_BY.store(0, Relaxed)).is_ok()
+    if spawn_thread("tachometer-exit", run).is_err() {
+        STANDING_BY.store(0, Relaxed);
+    }
 }
 
 /// Wakes `tachometer-exit`, if it is running, and waits for it. This is async-signal-safe.
@@ -158,7 +159,7 @@ fn finish_and_wait() {
     }
 }
 
-/// Finishes each engine on a thread of its own, and waits for a limited time.
+/// Finishes each engine on a thread of its own if one can be started, and waits for a limited time.
 fn finish_all() {
     let mut entries = std::mem::take(&mut *ENTRIES.lock());
     entries.retain(Entry::is_live);
@@ -166,12 +167,16 @@ fn finish_all() {
     // Nothing is sent. The wait below ends when all threads have dropped their senders.
     let (running, all_ended) = channel::<()>();
     while let Some(core) = entries.first().map(|entry| entry.core.clone()) {
-        let of_engine = Vec::from_iter(entries.extract_if(.., |entry| entry.core.ptr_eq(&core)));
+        let of_engine: Arc<[Entry]> =
+            entries.extract_if(.., |entry| entry.core.ptr_eq(&core)).collect();
         let running = running.clone();
-        let _ = spawn_thread("tachometer-finish", move || {
+        let finish = move || {
             finish_engine(&core, &of_engine);
             drop(running);
-        });
+        };
+        if spawn_thread("tachometer-finish", finish.clone()).is_err() {
+            finish();
+        }
     }
     drop(running);
     if all_ended.recv_timeout(timeout.saturating_add(EXIT_GRACE)) == Err(RecvTimeoutError::Timeout)

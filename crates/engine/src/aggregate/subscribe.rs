@@ -73,11 +73,14 @@ impl Subscribers {
             return subscribers.iter().filter(|subscriber| !subscriber.finish(timeout)).count()
                 == 0;
         }
-        let deadline = Instant::now().checked_add(wait);
+        let started = Instant::now();
+        let deadline = started.checked_add(wait);
         let subscribers = self.live_subscribers();
         let count = subscribers.len();
         let progress = Mailbox::<Progress>::default();
+        let mut without_thread = Vec::new();
         for subscriber in subscribers {
+            let weak = Arc::downgrade(&subscriber);
             let report = Report { progress: progress.clone(), has_succeeded: false };
             let finish = move || {
                 // Drop the subscriber first, also in a panic. Otherwise it could hold a history's
@@ -91,9 +94,14 @@ impl Subscribers {
                 drop(report);
             };
             // If the thread panics or cannot be spawned, it reports a failure.
-            let _ = spawn_thread("tachometer-finish", finish);
+            if spawn_thread("tachometer-finish", finish).is_err() {
+                without_thread.extend(weak.upgrade());
+            }
         }
-        progress.wait_while(progress.lock(), deadline, |now| now.ended < count).succeeded == count
+        let time_left = || timeout.saturating_sub(started.elapsed());
+        let succeeded_here = without_thread.iter().filter(|it| it.finish(time_left())).count();
+        let progress = progress.wait_while(progress.lock(), deadline, |now| now.ended < count);
+        progress.succeeded + succeeded_here == count
     }
 }
 
