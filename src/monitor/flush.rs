@@ -11,7 +11,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(1);
 
 impl Monitor {
     /// Takes a snapshot, pushes it, writes it to the history, and waits for the notifications that
-    /// are queued. Nothing stops. Call this before the process is frozen, as a serverless function
+    /// are queued or were refused. Nothing stops. Call this before the process is frozen, as a serverless function
     /// is between invocations.
     ///
     /// Returns `true` if nothing is left to deliver, and nothing was dropped or refused during the
@@ -45,11 +45,16 @@ impl Monitor {
         if let Some(history) = self.history() {
             is_flushed &= history.flush(time_left()).is_ok();
         }
-        if let Some(rules) = self.rules() {
-            is_flushed &= evaluator(rules).wait_until_idle(time_left());
-        }
-        if let Some(notifier) = self.notifier() {
-            is_flushed &= wait_for_notifications(notifier, time_left());
+        if let Some(rules) = self.rules().map(evaluator) {
+            is_flushed &= rules.wait_until_idle(time_left());
+            if let Some(notifier) = self.notifier() {
+                let is_working = |handler: &HandlerStatus| handler.last_error.is_none();
+                is_flushed &= wait_for_notifications(notifier, time_left(), is_working) && {
+                    // The alerts that a handler has refused are in no queue.
+                    rules.retry_notifications();
+                    wait_for_notifications(notifier, time_left(), |_| true)
+                };
+            }
         }
         is_flushed && self.loss_count() == losses_before
     }
@@ -77,10 +82,14 @@ impl Monitor {
     }
 }
 
-/// Waits until each handler has emptied its queue or is failing. Returns whether all are empty.
-fn wait_for_notifications(notifier: &Notifier, timeout: Duration) -> bool {
+/// Waits until each handler that `is_awaited` has emptied its queue. Returns whether all are empty.
+fn wait_for_notifications(
+    notifier: &Notifier,
+    timeout: Duration,
+    is_awaited: fn(&HandlerStatus) -> bool,
+) -> bool {
     let started = Instant::now();
-    let is_sending = |handler: &HandlerStatus| handler.waiting > 0 && handler.last_error.is_none();
+    let is_sending = |handler: &HandlerStatus| handler.waiting > 0 && is_awaited(handler);
     loop {
         let handlers = notifier.status();
         if !handlers.iter().any(is_sending) || started.elapsed() >= timeout {

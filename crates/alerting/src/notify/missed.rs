@@ -78,6 +78,12 @@ impl MissedAlerts {
         }
     }
 
+    /// Makes the alerts due, and returns the time of the latest evaluation.
+    pub(super) fn end_delay(&mut self) -> i64 {
+        self.refused_at_ms = None;
+        self.now_ms
+    }
+
     /// Returns the alerts, and the maximum number in a message, if it is time to send them again.
     pub(super) fn take_due(&mut self) -> Option<(Vec<Labels>, usize)> {
         // The difference is absolute, because the clock may have been set back.

@@ -132,6 +132,17 @@ impl RuleObserver for Notifier {
         }
     }
 
+    fn retry_now(&self, rules: &Rules) {
+        if self.engine.is_inherited() {
+            return;
+        }
+        let tracker = self.tracker.lock();
+        for endpoint in &self.endpoints {
+            let now_ms = endpoint.worker.mailbox().lock().queue.end_delay_of_missed();
+            endpoint.enqueue_missed(now_ms, &tracker, rules);
+        }
+    }
+
     fn finish(&self, timeout: Duration) {
         self.shutdown(timeout);
     }

@@ -112,6 +112,11 @@ impl Queue {
         if is_idle { self.missed.take_due() } else { None }
     }
 
+    /// Makes the missed alerts due, and returns the time of the latest evaluation.
+    pub(super) fn end_delay_of_missed(&mut self) -> i64 {
+        self.missed.end_delay()
+    }
+
     /// Applies the result of an attempt to the entries in flight, and returns its outcome.
     pub(super) fn finish_attempt(&mut self, outcome: Outcome) -> Outcome {
         let outcome = self.patience.review(outcome, self.entries.by_position.len() > 1);

@@ -157,6 +157,10 @@ pub trait RuleObserver: Send + Sync {
         let _ = timeout;
     }
 
+    /// Called before a flush, to queue at once whatever waits to be sent again.
+    #[doc(hidden)]
+    fn retry_now(&self, _rules: &Rules) {}
+
     /// Called when a rule manager begins an evaluation.
     #[doc(hidden)]
     fn evaluation_began(&self) {}

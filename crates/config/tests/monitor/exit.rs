@@ -12,7 +12,7 @@ use tachometer::rules::RuleFile;
 use tachometer::{Counter, History, Monitor, MonitorBuilder};
 use test_support::loopback::{free_address, hang, refusing_address, wait_until};
 use test_support::process::current_test_command;
-use test_support::push::fake::FakeServer;
+use test_support::push::fake::{FakeServer, send_text};
 use test_support::push::real::{RealServer, get};
 
 static FAILURES: Counter = Counter::new("failures_total", "Failures.");
@@ -127,11 +127,13 @@ fn an_exit_delivers_the_last_updates() {
 #[test]
 fn a_panic_delivers_what_the_hook_counts_whenever_it_was_installed() {
     if let Some((ending, builder)) = child() {
-        let aborts = ending.ends_with("abort");
+        let (aborts, replaces) = (ending.ends_with("abort"), ending.contains("alone"));
         let install_hook = || {
             let previous = std::panic::take_hook();
             std::panic::set_hook(Box::new(move |info| {
-                previous(info);
+                if !replaces {
+                    previous(info);
+                }
                 FAILURES.inc();
                 // This is what `panic = "abort"` does after the hooks.
                 if aborts {
@@ -148,7 +150,7 @@ fn a_panic_delivers_what_the_hook_counts_whenever_it_was_installed() {
         }
         panic!("this panic is part of the test");
     }
-    for order in ["first", "last"] {
+    for order in ["first", "last", "last-alone"] {
         assert_eq!(assert_delivers(&format!("{order}-unwind")).code(), Some(101));
         assert_eq!(assert_delivers(&format!("{order}-abort")).signal(), Some(libc::SIGABRT));
     }
@@ -199,6 +201,57 @@ fn the_exit_of_a_forked_child_leaves_the_parents_monitor_alone() {
         exit(libc::WEXITSTATUS(status));
     }
     assert_eq!(assert_delivers("fork").code(), Some(4));
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn an_exit_at_the_limit_on_threads_still_pushes() {
+    if let Some((_, builder)) = child() {
+        start(builder);
+        // SAFETY: the pointer is valid for the call.
+        unsafe {
+            libc::setrlimit(libc::RLIMIT_NPROC, &libc::rlimit { rlim_cur: 1, rlim_max: 1 });
+            // The limit does not apply to root.
+            libc::setuid(65_534);
+        }
+        assert!(std::thread::Builder::new().spawn(|| ()).is_err(), "the limit applies");
+        FAILURES.inc();
+        exit(3);
+    }
+    let store = FakeServer::always_ok("127.0.0.1:0");
+    let status = run_child("threads", "exit", &target("http", &store.url(), "2m"));
+    assert_eq!((status.code(), store.values("failures_total")), (Some(3), vec![1]));
+}
+
+#[test]
+fn a_flush_or_an_exit_repeats_a_page_that_was_refused() {
+    if let Some((ending, builder)) = child() {
+        let monitor = start(builder);
+        FAILURES.inc();
+        wait_until("the refusal", || {
+            monitor.engine().refresh();
+            monitor.notifier().unwrap().status().iter().any(|handler| handler.dropped > 0)
+        });
+        if ending == "flush" {
+            // SAFETY: takes no pointers.
+            unsafe { libc::_exit(monitor.flush().into()) };
+        }
+        exit(1);
+    }
+    for ending in ["flush", "exit"] {
+        let pager = FakeServer::with_handler("127.0.0.1:0", |number, stream| {
+            let status = if number == 0 { 404 } else { 200 };
+            send_text(stream, &format!("HTTP/1.1 {status} X\r\n\r\n"));
+        });
+        let settings = format!(
+            "rules.interval = '10ms'\n\
+             notify.pager = {{ type = 'webhook', urls = ['{}'], proxy = '' }}",
+            pager.url()
+        );
+        assert_eq!(run_child(&format!("refused-{ending}"), ending, &settings).code(), Some(1));
+        let pages = pager.requests().into_iter().filter(|it| it.body.contains(r#":"Failed""#));
+        assert_eq!(pages.count(), 2, "{ending}");
+    }
 }
 
 #[test]

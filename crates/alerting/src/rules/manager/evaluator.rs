@@ -116,6 +116,7 @@ impl Subscriber for Evaluator {
         // Observers must have the result of the final snapshot before they finish.
         self.mailbox.stop();
         self.mailbox.wait_until_idle(timeout);
+        self.retry_notifications();
         self.save_state();
         let mut is_delivered = true;
         for observer in &self.observers {
@@ -186,6 +187,13 @@ impl Evaluator {
             self.mailbox.mark_engine_stopping();
             self.engine.refresh();
             self.mailbox.wait_until_idle(timeout);
+        }
+    }
+
+    /// Queues the firing alerts that a handler has missed, unless an evaluation is in progress.
+    pub fn retry_notifications(&self) {
+        if let Some(rules) = self.rules.try_lock() {
+            self.observers.iter().for_each(|observer| observer.retry_now(&rules));
         }
     }
 

@@ -69,7 +69,10 @@ fn a_refused_page_is_reported_and_sent_again_until_it_is_accepted() {
     let engine = node.engine.handle();
     let is_still_reported = || {
         clock.advance(Duration::from_secs(3_600));
-        engine.degradations().iter().any(|problem| problem.what.contains("responded with 404"))
+        engine
+            .degradations()
+            .iter()
+            .any(|problem| problem.what.contains("an attempt failed for good"))
     };
 
     // The alert is sent again after each 30 s.
