@@ -233,7 +233,12 @@ impl Scheduler {
         let is_flushing = self.flush_started_at.is_some();
         let is_in_flush = self.flush_started_at.is_some_and(|start| start <= attempt.started_at);
         let is_stopping = self.is_stopping;
+        let is_short_of_time = is_stopping
+            && self.flush_started_at.is_some_and(|start| start.elapsed() >= self.flush_timeout / 4);
         self.update_target(index, |target, delivery, _| {
+            if is_short_of_time {
+                target.hurry();
+            }
             if attempt.datagram_bytes_sent > 0 {
                 delivery.record_progress();
             }
@@ -276,8 +281,13 @@ impl Scheduler {
         let is_over = self.targets.iter().all(is_done);
         let now = Instant::now();
         let has_loss = self.targets.iter().any(|target| target.has_lost_data);
+        let mut status = self.shared.status.lock().clone();
+        for (status, target) in status.iter_mut().zip(&self.targets) {
+            // The snapshot is not delivered until the pusher that is being replaced sends it.
+            status.waiting += usize::from(target.is_standing_by());
+        }
         let reply = FlushReply {
-            flush: Flush::new(self.shared.status.lock().clone(), has_loss),
+            flush: Flush::new(status, has_loss),
             has_withheld_series: self.targets.iter().any(|target| target.has_withheld_series),
         };
         for request in self.flush_requests.extract_if(.., |it| is_over || it.deadline <= now) {

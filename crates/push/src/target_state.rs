@@ -243,6 +243,14 @@ impl TargetState {
         }
     }
 
+    /// Lets a payload that the receiver declines give way to the final one at once. With a spool file,
+    /// both are kept for the next run instead.
+    pub(super) fn hurry(&mut self) {
+        if self.target.settings.spool_file.is_none() {
+            self.patience.exhaust();
+        }
+    }
+
     /// Whether the flush in progress has stopped waiting for this target, because nothing listens.
     pub(super) fn is_left_out_of_flush(&self) -> bool {
         self.flush_refusals >= MAX_FLUSH_REFUSALS

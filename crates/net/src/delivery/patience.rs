@@ -69,6 +69,11 @@ impl Patience {
         outcome
     }
 
+    /// Makes the next declined batch give way, because no time is left for further attempts.
+    pub fn exhaust(&mut self) {
+        self.declined = MAX_DECLINED_ATTEMPTS;
+    }
+
     fn give_way(&mut self, reason: Reason, message: &str) -> Outcome {
         if reason == Reason::Throttled {
             let advice = "retries have not helped, so later data goes ahead; check its limits";

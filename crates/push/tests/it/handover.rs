@@ -113,8 +113,8 @@ fn a_pusher_that_starts_before_the_old_one_stops_takes_over() {
     let old = start(&engine, statsd(server.url()));
     let new = start(&engine, statsd(server.url()));
     jobs.add(1);
-    new.flush();
-    old.flush();
+    assert!(!new.flush().is_complete(), "it stands by");
+    assert!(old.flush().is_complete());
     jobs.add(2);
     drop(old);
     jobs.add(4);

@@ -6,6 +6,8 @@
 use crate::node::{Node, start, text_target};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
+use std::time::Duration;
+use tachometer::Pusher;
 use tachometer_engine::runtime::EngineExt as _;
 use test_support::push::fake::{FakeServer, send_text, wait_until};
 
@@ -39,7 +41,9 @@ fn a_limit_that_every_payload_exceeds_gives_each_its_turn() {
     values.dedup();
     assert_eq!(values, Vec::from_iter(1..=20));
     let problems = node.engine.handle().degradations();
-    assert!(problems.iter().any(|it| it.what.contains("data is dropped: the server answered 429")));
+    assert!(
+        problems.iter().any(|it| it.what.contains("data is dropped: an attempt failed for good"))
+    );
 
     is_limited.store(false, Ordering::SeqCst);
     wait_until("the last payload to be accepted", || pusher.status()[0].sent == 1);
@@ -58,6 +62,23 @@ fn a_payload_that_breaks_the_server_is_dropped_once_the_next_is_accepted() {
     values.dedup();
     assert_eq!(values, [1, 2, 3, 4, 5]);
     assert_eq!((pusher.status()[0].waiting, pusher.status()[0].dropped), (0, 1));
+}
+
+#[test]
+fn a_declined_payload_does_not_keep_the_final_one_back() {
+    for status in [429, 500] {
+        let (node, server) =
+            (Node::new(), server(move |value| if value == 1 { status } else { 200 }));
+        // Ten attempts would take longer than the flush.
+        let backoff = Duration::from_secs(1);
+        let target = text_target(server.url()).retry(backoff, backoff);
+        let pusher = Pusher::builder(&node.engine).target("t", target).flush_within(4 * backoff);
+        let pusher = pusher.start().unwrap();
+        node.step(&pusher);
+        node.step(&pusher);
+        pusher.stop();
+        assert!(server.values("n_total").contains(&2), "{status}");
+    }
 }
 
 #[test]
