@@ -128,9 +128,14 @@ impl<'a> Series<'a> {
 }
 
 impl Metric<'_> {
+    /// Returns how the scrape spells a bound or quantile. Its series may differ in that.
+    fn spellings_of(&self, part: Part) -> impl Iterator<Item = &str> {
+        let start = self.spellings.partition_point(|(other, _)| *other < part);
+        self.spellings[start..].iter().take_while(move |it| it.0 == part).map(|it| it.1)
+    }
+
     pub fn spelling(&self, part: Part) -> Option<&str> {
-        let index = self.spellings.binary_search_by_key(&part, |(part, _)| *part).ok()?;
-        Some(self.spellings[index].1)
+        self.spellings_of(part).next()
     }
 
     /// Returns the value of the label of a bound or quantile in `store`, if the scrape shows it.
@@ -146,7 +151,7 @@ impl Metric<'_> {
         {
             return Some(canonical_bound(f64::from_bits(bits)).into());
         }
-        self.spelling(part).map(Cow::from)
+        self.spellings_of(part).map(Cow::from).reduce(|all, next| format!("{all} or {next}").into())
     }
 
     /// Whether this is one of the metrics that tachometer records about itself.
@@ -169,7 +174,7 @@ impl Metric<'_> {
             series.parts.dedup();
         }
         self.spellings.sort_unstable();
-        self.spellings.dedup_by_key(|(part, _)| *part);
+        self.spellings.dedup();
     }
 }
 

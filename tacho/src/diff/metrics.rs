@@ -176,7 +176,10 @@ fn compare_created_lines(
     for &(before, after) in pairs {
         if after.created_lines > 0 && lacks_them(old, before) {
             gained.push(&before.name);
-        } else if before.created_lines > 0 && lacks_them(new, after) {
+        } else if before.created_lines > 0 && lacks_them(new, after)
+            || (1..before.created_lines).contains(&after.created_lines)
+                && after.series.len() >= before.series.len()
+        {
             lost.push(&before.name);
         }
     }

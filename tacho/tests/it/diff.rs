@@ -191,6 +191,22 @@ fn a_new_type_changes_the_bounds_that_prometheus_3_respells() {
 }
 
 #[test]
+fn a_change_in_only_some_series_is_a_difference() {
+    let buckets = |first, second| {
+        format!(
+            "h_bucket{{k=\"x\",le=\"{first}\"}} 1\nh_bucket{{k=\"y\",le=\"{second}\"}} 1\nz 1\n"
+        )
+    };
+    assert!(diff(buckets("1", "1.0"), buckets("1", "1")).is_breaking());
+    assert!(diff(buckets("1", "1.0"), buckets("1", "1.0")).is_empty());
+
+    let start = "# TYPE c counter\nc_total{a=\"1\"} 1\nc_created{a=\"1\"} 1\nc_total{a=\"2\"} 1\n";
+    let (both, one) =
+        (format!("{start}c_created{{a=\"2\"}} 1\n# EOF\n"), format!("{start}# EOF\n"));
+    assert!(diff(both, one).is_breaking());
+}
+
+#[test]
 fn a_scrape_that_was_cut_inside_a_metric_is_refused() {
     // The orders of `prometheus`, of `prometheus-client`, and of a summary.
     for samples in [
