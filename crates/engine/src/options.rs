@@ -16,7 +16,7 @@ pub(crate) struct Options {
     pub(crate) limit: Option<usize>,
     /// How long a series of a family may go without updates before it is removed.
     pub(crate) expire_after: Option<Duration>,
-    /// The encoding of each label of a typed family.
+    /// The encoding of each label of a family. Empty if their number is known only at run time.
     pub(crate) encodings: &'static [Encoding],
 }
 

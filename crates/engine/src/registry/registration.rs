@@ -5,7 +5,7 @@
 //! through a [`SlotGuard`]. Handles that could not get a slot all write to one shared sink slot.
 
 use super::allocation::{
-    Allocation, NO_HDR_SLOT, Place, class_of, is_float, retire_hdr_slot, slot_to_u32, width_of,
+    Allocation, NO_HDR_SLOT, Place, class_of, retire_hdr_slot, slot_to_u32, width_of,
 };
 use super::borrowed_slots::BorrowedSlots;
 use super::scope::Scope;
@@ -190,12 +190,11 @@ impl Registration {
     /// series to remove). This must precede the first handle, or a drop could miss it.
     ///
     /// A notification writes memory that the whole scope shares, so it is only for a series that
-    /// its handles own. Sweeps poll any other series that waits for its handles. They also poll a
-    /// float metric, because every lookup in a float family creates and drops a handle.
+    /// its handles own. Sweeps poll any other series that waits for its handles.
     pub(super) fn notify_scope_of_drops(&self) {
         if let Content::Series { notifies_scope, .. } = &self.content {
             // Relaxed, here and below: whatever passes a handle on orders the two.
-            notifies_scope.store(!is_float(self.definition.kind), Ordering::Relaxed);
+            notifies_scope.store(true, Ordering::Relaxed);
         }
     }
 
