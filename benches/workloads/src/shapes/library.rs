@@ -127,17 +127,15 @@ impl Metrics for Nothing {
 #[derive(Debug)]
 pub struct Tachometer {
     engine: Engine,
-    families: StepMetrics<
-        FamilyOf<Counter, [String; 2]>,
-        FamilyOf<Histogram, [String; 2]>,
-        FamilyOf<Gauge, [String; 2]>,
-    >,
+    families: StepMetrics<Labelled<Counter>, Labelled<Histogram>, Labelled<Gauge>>,
 }
+
+type Labelled<M> = FamilyOf<M, [String; 2]>;
 
 /// The message for `expect`.
 const VALID: &str = "the names and labels are valid";
 
-fn family<M: Metric>(registry: &Registry, name: &str, unit: Unit) -> FamilyOf<M, [String; 2]> {
+fn family<M: Metric>(registry: &Registry, name: &str, unit: Unit) -> Labelled<M> {
     // The limit on series exceeds the number of groups in the largest shape.
     registry
         .metric(name, "A metric.")

@@ -260,6 +260,7 @@ macro_rules! assert_exported {
 }
 
 #[test]
+#[allow(clippy::type_complexity, reason = "it lists the types of labels")]
 fn each_type_of_value_is_exported_in_each_position() -> Result<(), Error> {
     use std::convert::identity;
     assert_exported! {

@@ -52,7 +52,7 @@ pub fn native<const N: usize>() -> Step<N> {
 fn family<M: Metric, const N: usize>(name: &str, unit: Unit) -> FamilyOf<M, [String; N]> {
     let name = format!("{NATIVE_PREFIX}{name}");
     let metric = Registry::global().metric(&name, "A metric.").unit(unit).limit(20_000);
-    metric.keys(std::array::from_fn(|index| LABELS[index])).family_of().unwrap()
+    metric.keys(&LABELS[..N]).family_of().unwrap()
 }
 
 /// Checks that `snapshot` has `sets` series of a counter, with a total of `steps`, both natively and

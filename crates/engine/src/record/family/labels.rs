@@ -203,7 +203,8 @@ macro_rules! values {
     )+};
 }
 values!(Self, Self, Encoding::Unsigned, |value| Packed::number(*value as u64)
-    => u8, u16, u32, u64, usize);
+    => u8, u16, u32, usize);
+values!(Self, Self, Encoding::Unsigned, |value| Packed::number(*value) => u64);
 values!(Self, Self, Encoding::Signed, |value| Packed::number(*value as u64)
     => i8, i16, i32, i64, isize);
 values!(Self, Self, Encoding::OneOf(&["false", "true"], DeclaredName("")),
