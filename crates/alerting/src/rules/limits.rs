@@ -59,5 +59,3 @@ pub const MAX_RULE_FILES_EXPANDED_BYTES: usize = 512 << 20;
 /// The maximum memory for the series and samples that rules record. This memory is also limited to
 /// a quarter of the cgroup's memory limit, and by the process's memory budget.
 pub const MAX_RECORDED_BYTES: usize = 256 << 20;
-/// How long the end of the process waits for the last evaluation and its notifications.
-pub(crate) const EXIT_TIMEOUT: Duration = Duration::from_secs(5);

@@ -7,17 +7,20 @@ use super::mailbox::Mailbox;
 use super::metrics::Manager as ManagerMetrics;
 use super::state_file::{LoadResult, SavedState, StateFile};
 use crate::rules::evaluate::duration_to_ms;
-use crate::rules::limits::EXIT_TIMEOUT;
 use crate::rules::{RuleFile, RuleObserver, RuleSettings, Rules};
 use arc_swap::ArcSwap;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 use tachometer_engine::runtime::{EngineExt as _, register_self_metrics};
 use tachometer_engine::{Engine, Error};
 use tachometer_history::History;
 use tachometer_query::{Labels, Source};
 use tachometer_support::sync::Mutex;
 use tachometer_support::worker::Worker;
+
+/// How long the end of the process waits for the last evaluation and its notifications.
+const EXIT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A builder for a [`RuleManager`].
 #[derive(Default)]
