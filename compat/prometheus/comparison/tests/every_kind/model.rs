@@ -36,6 +36,12 @@ pub struct Model {
 impl Model {
     pub fn update(&mut self, series: Series, update: Update) {
         let (metric, _) = series;
+        // A native lookup creates no series for a value that its counter ignores.
+        if matches!((metric.api, metric.kind), (Api::Native, Kind::FloatCounter))
+            && matches!(update, Update::Record(value) if value < 0.0 || value.is_nan())
+        {
+            return;
+        }
         // A recreated gauge replaces the removed one at once. For other kinds, the next snapshot
         // has the final values of the removed series, and the new series appears after that.
         if metric.kind.is_gauge() {
