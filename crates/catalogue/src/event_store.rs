@@ -161,7 +161,7 @@ bundle! {
                    .severity(Severity::Critical)
                    .component("storage")
                    .summary("Events cannot be ingested")
-                   .description("{{ $value | humanize }} events per second were rejected over the last minute.")
+                   .description("{{ $value | printf \"%.2f\" }} events per second were rejected over the last minute.")
                    .action("Check the log for a full disk, a schema change, or a client that sends invalid events."));
 
         "Queries":
@@ -344,7 +344,7 @@ bundle! {
                    .hold(Duration::from_secs(60))
                    .component("network")
                    .summary("WebSocket connections are failing")
-                   .description("{{ $value | humanize }} errors per second over the last 5 minutes.")
+                   .description("{{ $value | printf \"%.3g\" }} errors per second over the last 5 minutes.")
                    .action("Check whether clients are slow or restarting, and check any proxies \
                             between them and the store."));
 

@@ -259,7 +259,7 @@ fn for_raft(alert: &mut Alert) -> String {
             p99("$commit_latency_seconds", "")
         }
         VIEW_CHANGES => {
-            alert.description = "{{ $value | humanize }} view or leader changes per second over the last 5 minutes.";
+            alert.description = "{{ $value | printf \"%.3g\" }} view or leader changes per second over the last 5 minutes.";
             "rate($leader_changes_total[5m])".to_owned()
         }
         DISCONNECTS => r#"sum without (rpc, error) (rate($rpc_errors_total{error=~"connection_refused|network"}[5m]))"#.to_owned(),

@@ -9,6 +9,10 @@ use tachometer_diagnosis::{Diagnosis, Naming};
 use tachometer_query::Labels;
 use tachometer_support::sort;
 
+/// How the names of a chain's own alerts begin, and those of the alerts about its clients.
+const CHAIN_ALERTS: &str = "HotStuff";
+const CLIENT_ALERTS: &str = "RaftClients";
+
 /// A pending or firing alert.
 #[derive(Clone, Copy, Debug)]
 pub struct RowAlert<'a> {
@@ -23,6 +27,9 @@ pub struct RowAlert<'a> {
 /// Returns the rows of `alerts`, the most important first: firing before pending, then by severity,
 /// and then those that name a node and a cause. Alerts without a diagnosis are in different clusters
 /// if they differ in one of `cluster_labels`, and `naming` tells their groups apart.
+///
+/// The unexplained trouble of a chain's clients follows the row of a faulty validator in the same
+/// state, whatever their severities, because only that row says where to look.
 pub fn rows<'a>(
     alerts: &[RowAlert<'a>],
     cluster_labels: &[String],
@@ -61,9 +68,30 @@ pub fn rows<'a>(
         }
         rows.push((cause, None));
     }
+    let cluster_of = |cause: &Cause| {
+        let labels = alerts[cause.alerts[0]].labels;
+        Vec::from_iter(cluster_labels.iter().map(|name| labels.get(name)))
+    };
+    let has_alert = |cause: &Cause, prefix: &str| {
+        let mut names = cause.alerts.iter().filter_map(|at| alerts[*at].labels.get("alertname"));
+        names.any(|name| name.starts_with(prefix))
+    };
+    // The urgency of the first row that names a validator, in each cluster.
+    let mut validators = HashMap::new();
+    for (cause, diagnosis) in &rows {
+        if diagnosis.is_some() && cause.node.is_some() && has_alert(cause, CHAIN_ALERTS) {
+            let own = urgency(&cause.alerts[0]);
+            let first = validators.entry(cluster_of(cause)).or_insert(own);
+            *first = own.min(*first);
+        }
+    }
     sort::sort_by_key(&mut rows, |(cause, diagnosis)| {
         let is_undecided = diagnosis.is_none_or(|diagnosis| diagnosis.cause == "unknown");
-        (urgency(&cause.alerts[0]), cause.node.is_none(), is_undecided)
+        let own = urgency(&cause.alerts[0]);
+        let yields = is_undecided && cause.node.is_none() && has_alert(cause, CLIENT_ALERTS);
+        let validator = if yields { validators.get(&cluster_of(cause)) } else { None };
+        let rank = validator.filter(|it| it.0 == own.0).map_or(own, |it| own.max(*it));
+        (rank, cause.node.is_none(), is_undecided, own)
     });
     rows
 }

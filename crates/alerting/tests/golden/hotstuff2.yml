@@ -18,7 +18,7 @@ groups:
       severity: warning
     annotations:
       action: 'Check for unresponsive leaders and for timeouts that are too short.'
-      description: '{{ $value | humanize }} views per second failed over the last 5 minutes.'
+      description: '{{ $value | printf "%.3g" }} views per second failed over the last 5 minutes.'
       summary: 'Frequent view changes'
   - alert: ConsensusThroughputLow
     expr: '(avg_over_time(hotstuff_transaction_throughput[1m]) and hotstuff_transaction_throughput offset 2m) < 100'
@@ -28,7 +28,7 @@ groups:
       severity: warning
     annotations:
       action: 'Check that clients are still sending requests, then check latencies and view changes.'
-      description: '{{ $value | humanize }} commits per second over the last minute.'
+      description: '{{ $value | printf "%.2f" }} commits per second over the last minute.'
       summary: 'Throughput is low'
   - alert: NetworkPeerDisconnects
     expr: 'sum without (reason) (rate(hotstuff_peer_disconnections_total[5m])) > 0.1'
@@ -37,7 +37,7 @@ groups:
       severity: warning
     annotations:
       action: 'Check the network between the nodes, and whether peers are restarting.'
-      description: '{{ $value | humanize }} connections per second were lost over the last 5 minutes.'
+      description: '{{ $value | printf "%.3g" }} connections per second were lost over the last 5 minutes.'
       summary: 'Peers disconnect often'
   - alert: NetworkMessageLoss
     expr: '(1 - hotstuff_message_delivery_ratio) > 0.05'

@@ -18,7 +18,7 @@ groups:
       severity: warning
     annotations:
       action: 'Check for unresponsive leaders and for timeouts that are too short.'
-      description: '{{ $value | humanize }} view or leader changes per second over the last 5 minutes.'
+      description: '{{ $value | printf "%.3g" }} view or leader changes per second over the last 5 minutes.'
       summary: 'Frequent view changes'
   - alert: ConsensusThroughputLow
     expr: '(rate(raft_entries_committed_total[1m]) and raft_entries_committed_total offset 1m) < 100'
@@ -28,7 +28,7 @@ groups:
       severity: warning
     annotations:
       action: 'Check that clients are still sending requests, then check latencies and view changes.'
-      description: '{{ $value | humanize }} commits per second over the last minute.'
+      description: '{{ $value | printf "%.2f" }} commits per second over the last minute.'
       summary: 'Throughput is low'
   - alert: NetworkPeerDisconnects
     expr: 'sum without (rpc, error) (rate(raft_rpc_errors_total{error=~"connection_refused|network"}[5m])) > 0.1'
@@ -37,7 +37,7 @@ groups:
       severity: warning
     annotations:
       action: 'Check the network between the nodes, and whether peers are restarting.'
-      description: '{{ $value | humanize }} connections per second were lost over the last 5 minutes.'
+      description: '{{ $value | printf "%.3g" }} connections per second were lost over the last 5 minutes.'
       summary: 'Peers disconnect often'
   - alert: NetworkMessageLoss
     expr: '(sum without (rpc, result) (rate(raft_rpc_requests_total{result="error"}[1m])) / sum without (rpc, result) (rate(raft_rpc_requests_total[1m]))) > 0.05'

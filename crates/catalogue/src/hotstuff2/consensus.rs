@@ -92,7 +92,7 @@ bundle! {
                    )
                    .component("consensus")
                    .summary("Frequent view changes")
-                   .description("{{ $value | humanize }} views per second failed over the last 5 minutes.")
+                   .description("{{ $value | printf \"%.3g\" }} views per second failed over the last 5 minutes.")
                    .action("Check for unresponsive leaders and for timeouts that are too short.")
                    .plotted_apart("Failed views, 5-minute average", "Do views fail too often?", PanelUnit::PerSecond)),
                plots("rate(hotstuff_view_changes_total[$window])", "{{reason}}");

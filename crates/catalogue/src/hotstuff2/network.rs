@@ -76,7 +76,7 @@ bundle! {
                    )
                    .component("network")
                    .summary("Peers disconnect often")
-                   .description("{{ $value | humanize }} connections per second were lost over the last 5 minutes.")
+                   .description("{{ $value | printf \"%.3g\" }} connections per second were lost over the last 5 minutes.")
                    .action("Check the network between the nodes, and whether peers are restarting.")
                    .plotted_apart("Disconnections, 5-minute average", "Do peers disconnect too often?", PanelUnit::PerSecond)),
                plots("rate(hotstuff_peer_disconnections_total[$window])", "{{reason}}");

@@ -69,7 +69,7 @@ pub const THROUGHPUT_LOW: Declaration = Declaration {
     hold: Duration::from_secs(30),
     keep_firing: Duration::ZERO,
     summary: "Throughput is low",
-    description: "{{ $value | humanize }} commits per second over the last minute.",
+    description: "{{ $value | printf \"%.2f\" }} commits per second over the last minute.",
     action: "Check that clients are still sending requests, then check latencies and view \
              changes.",
 };

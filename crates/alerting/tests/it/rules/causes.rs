@@ -5,7 +5,7 @@
 
 use tachometer_alerting::causes::{Cause, RowAlert, causes, causes_by_state, rows};
 use tachometer_alerting::rules::AlertState;
-use tachometer_diagnosis::Layout;
+use tachometer_diagnosis::{Layout, Naming};
 use tachometer_query::{Labels, Settings};
 use test_support::promql::memory::MemorySource;
 
@@ -227,6 +227,31 @@ fn any_label_in_which_the_replicas_differ_separates_the_groups_of_undiagnosed_al
     let found = rows(&alerts, &layout.clusters(), &layout.naming());
     let found = Vec::from_iter(found.into_iter().map(|(cause, _)| cause.alerts));
     assert_eq!(found, [vec![0], vec![1], vec![2, 3]]);
+}
+
+#[test]
+fn a_faulty_validator_comes_before_the_unexplained_trouble_of_its_own_clients() {
+    let unexplained =
+        Labels::new([("diagnosis", "Requests fail."), ("diagnosis_cause", "unknown")]);
+    let named = Labels::new([
+        ("diagnosis", "It is down."),
+        ("diagnosis_cause", "down"),
+        ("diagnosis_node", "4"),
+    ]);
+    let clients = labels("RaftClientsUnserved severity=critical cluster=a");
+    for (fault, state, is_first) in [
+        ("HotStuffValidatorAbsent severity=warning cluster=a", AlertState::Firing, true),
+        ("HotStuffValidatorAbsent severity=warning cluster=a", AlertState::Pending, false),
+        ("HotStuffValidatorAbsent severity=warning cluster=b", AlertState::Firing, false),
+        ("RaftFollowerLag severity=warning cluster=a", AlertState::Firing, false),
+    ] {
+        let alerts = [
+            RowAlert { labels: &clients, annotations: &unexplained, state: AlertState::Firing },
+            RowAlert { labels: &labels(fault), annotations: &named, state },
+        ];
+        let found = rows(&alerts, &["cluster".to_owned()], &Naming::default());
+        assert_eq!(found[0].0.node.is_some(), is_first, "{fault} {state:?}");
+    }
 }
 
 #[test]
