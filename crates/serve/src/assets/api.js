@@ -43,10 +43,16 @@ async function exchange(path, parameters, signal, post) {
   return json;
 }
 
+/** Whether a request failed because it is invalid, so that a retry would fail too. */
+export const isRefusal = (error) => error.status === 400;
+
 /** Sends a request and returns the response's data. @type {(path: string, parameters?: object, signal?: AbortSignal) => Promise<any>} */
 export const ask = (...question) => answer(...question).then(({ data }) => data);
 
-/** Asks the API, in turn: the data, with what is to be said of them in `warnings` and `infos`. */
+/**
+ * Asks the API, in turn: the data, with what is to be said of them in `warnings` and `infos`.
+ * @param {AbortSignal} [signal]
+ */
 export function answer(path, parameters = {}, signal = undefined) {
   const post = /query|heatmap/.test(path);
   const form = new URLSearchParams();

@@ -2,27 +2,29 @@
 
 import { Live, ask } from "./api.js";
 import { ALERTS_PER_RULE, forget, showAlerts, troubled } from "./alerts.js";
-import { describesService, groups, hasData, inventory, lacksMetrics, layOut, panelsOf } from "./bundles.js";
+import { describesService, groups, hasData, inventory, lacksMetrics, layOut, panelsOf, showFolds } from "./bundles.js";
 import { NodeTable, throughput } from "./cluster.js";
 import { byId, colour, make, say } from "./dom.js";
 import { showEndings } from "./ending.js";
-import { explore, suggestQuery } from "./explore.js";
+import { Explorer, suggestQuery } from "./explore.js";
 import { resetExtent, shownRange } from "./extent.js";
 import { PanelSearch } from "./find.js";
 import { clock, lasting, moment } from "./format.js";
-import { loadGroups, showSearch, startSearch, useBundles } from "./groups.js";
+import { absenceOfGroup, checkGroup, loadGroups, showSearch, startSearch, useBundles } from "./groups.js";
 import { happened } from "./happened.js";
 import { showHealth } from "./health.js";
 import { chooseNodeWord, groupName, groupOf, labelName, labelRoles } from "./nodes.js";
 import { Panel } from "./panel.js";
+import { restorePlace, startPlaces } from "./place.js";
 import { view } from "./plan.js";
-import { showRange, startRange } from "./range.js";
+import { keepOutOfFuture, showRange, startRange } from "./range.js";
 import { GroupTable, sharesSeries } from "./rows.js";
-import { showSections, startSections } from "./sections.js";
+import { markSection, showSections } from "./sections.js";
 import { findOperations } from "./slowest.js";
 import { isConsensus } from "./split.js";
-import { applyTheme, begin, change, follow, state, switchTheme } from "./state.js";
+import { applyTheme, begin, change, endTime, follow, state, switchTheme } from "./state.js";
 import { TargetCount, hasTargets } from "./targets.js";
+import { byTopic } from "./topics.js";
 import { QUANTILES } from "./heatmap.js";
 import { VALIDATOR_STATE, ValidatorTable } from "./validators.js";
 
@@ -116,11 +118,13 @@ function soon() {
 /** Updates what has queries of its own instead of a part in the stream. */
 async function updateOverview() {
   targetCount?.update(last.time);
+  explorer.update();
+  checkGroup(hasRows);
   groupTable.update(last.time);
   validatorTable?.update(last.time);
   nodeTable?.update(last.time, last.causes ?? []);
   if (await findOperations(view(last.time, interval))) for (const panel of panels.values()) panel.arrange();
-  for (const panel of panels.values()) if (panel.isShown) panel.slowest?.updatePreview();
+  for (const panel of panels.values()) if (panel.isShown) panel.slowest?.update();
 }
 
 /** The name of the group to which the `parameters` of a stream restrict its alerts, or null. */
@@ -172,6 +176,11 @@ function wanted() {
 const signature = () => wanted().toString();
 let streamed = "";
 
+/** A link's end is rounded up from `now()`, which runs ahead of the newest data. */
+function correctRange() {
+  if (last !== null) keepOutOfFuture(last.time, 2 * gap + 1);
+}
+
 function onTick(tick, parameters) {
   const before = last;
   heardAt = performance.now();
@@ -184,6 +193,7 @@ function onTick(tick, parameters) {
   spacing = tick.spacing ?? interval;
   offset = (tick.now ?? tick.time) - Date.now() / 1000;
   last = tick;
+  correctRange();
   whose = tick.whose || "tachometer";
   say(byId("name"), whose);
   showState();
@@ -217,7 +227,7 @@ function onTick(tick, parameters) {
   for (const panel of panels.values()) {
     if (!panel.isShown) continue;
     if (panel.isDue) {
-      if (isNew || panel.isLarge) panel.load();
+      if (isNew || panel.isLarge || panel.error) panel.load();
       continue;
     }
     // A tick that repeats its time counts too: the panel may have missed the first, or the rules may have run since.
@@ -227,7 +237,6 @@ function onTick(tick, parameters) {
     panel.refill();
   }
   updateOverview();
-  if (isNew) exploring.tick();
   showState();
 }
 
@@ -268,7 +277,10 @@ function showState() {
   }
   document.body.dataset.state = name;
   say(byId("state"), text);
-  if (last !== null) showHealth(last, name === "live" || name === "past");
+  if (last !== null) {
+    const isCurrent = name === "live" || name === "past";
+    showHealth(last, { isHeard: name !== "gone" && silence <= limit, isCurrent, absence: absenceOfGroup() });
+  }
   // Not part of the status: who has the page read to him does not want each second told.
   const old = isPast() ? `${lasting(Date.now() / 1000 - last.time)} ago` : `${lasting(age)} old`;
   say(byId("age"), last !== null && ["past", "stale", "gone"].includes(name) ? old : "");
@@ -308,7 +320,7 @@ const rolesProblem = make("p", { id: "unknown-roles", class: "error", role: "ale
 /** Reads `labelRoles` for the end of the time range, waiting at most `seconds`. Returns whether they have changed. */
 async function learnRoles({ bundles }, seconds) {
   if (!bundles.some(({ title }) => isConsensus(title))) return false;
-  const { doubt, ...roles } = await ask("page/roles", { time: state.to ?? last.time }, AbortSignal.timeout(1000 * seconds))
+  const { doubt, ...roles } = await ask("page/roles", { time: endTime(last.time) }, AbortSignal.timeout(1000 * seconds))
     .catch(({ message }) => ({ doubt: `It is not known yet which nodes belong together: ${message}` }));
   rolesProblem.hidden = !doubt;
   say(rolesProblem, doubt ? `Totals and tables may be wrong. ${doubt}` : "");
@@ -344,7 +356,8 @@ async function build({ hasRoles = false } = {}) {
     showFilters();
     for (const element of [...panels.keys()]) remove(element);
     resetExtent(refit);
-    byId("panels").replaceChildren(...layOut(all, place, soon));
+    const topics = byTopic(all);
+    byId("panels").replaceChildren(...layOut(topics, place, soon));
     const prefix = all.find(({ raftPrefix }) => typeof raftPrefix === "string")?.raftPrefix;
     nodeTable = prefix === undefined ? null : new NodeTable(prefix, () => { refit(); watchLayout(all, 2000); });
     groupTable.element.hidden = !hasRows;
@@ -361,12 +374,12 @@ async function build({ hasRoles = false } = {}) {
     byId("happened").replaceChildren(place(happened(known.names)));
     byId("welcome").hidden = !lacksMetrics(known, all);
     showEndings(known.names, last.time);
-    showSections([byId("overview"), byId("ask"), ...byId("panels").children]);
-    panelSearch.use(all);
+    showSections([byId("overview"), byId("explore"), ...byId("panels").children]);
+    panelSearch.use(topics);
     suggestQuery(panelsOf(all), known.names);
-    exploring.run();
-    document.querySelector(".panel.wide")?.scrollIntoView({ block: "nearest" });
+    explorer.run();
     showState();
+    restorePlace();
     soon();
     useBundles(all.filter(describesService), known.names);
   } catch (error) {
@@ -390,12 +403,11 @@ function showFilters() {
 }
 
 begin();
-const exploring = explore(place, remove, soon);
-exploring.show();
+const explorer = new Explorer(place, remove, clockOf);
+explorer.show();
 startRange(() => clockOf().now);
 showFilters();
-startSearch();
-startSections();
+startSearch(() => clockOf().now);
 const panelSearch = new PanelSearch(place, remove);
 panelSearch.show();
 
@@ -404,15 +416,19 @@ follow((changed) => {
     applyTheme();
     for (const panel of panels.values()) panel.redraw();
   }
-  if (changed.has("range") || changed.has("from") || changed.has("to")) { showRange(); reload(); showState(); }
+  if (changed.has("range") || changed.has("from") || changed.has("to")) { correctRange(); showRange(); reload(); showState(); }
   if (changed.has("filter")) { showFilters(); showSearch(); reload(); }
   if (["split", "enlarged", "selected", "filter"].some((name) => changed.has(name))) {
     for (const panel of panels.values()) panel.arrange();
     soon();
   }
   if (changed.has("find")) panelSearch.show();
-  if (changed.has("query")) { exploring.show(); exploring.run(); }
+  if (changed.has("query")) { explorer.show(); explorer.run(); }
+  if (changed.has("open")) showFolds();
+  if (changed.has("place") || changed.has("find")) markSection();
 });
+// A place may be in a section that the listener above has yet to unfold, so this one comes second.
+startPlaces();
 
 byId("theme").addEventListener("click", switchTheme);
 byId("link").addEventListener("click", async () => {

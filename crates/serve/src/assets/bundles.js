@@ -129,7 +129,8 @@ export function groups({ bundles, metadata, names }) {
     const isIdle = names.length > 0 && !sections.some(({ panels }) => panels.some(isRecorded));
     const raftPrefix = bundle.name === "RaftMetrics" && !isIdle && !isMinor ? bundle.prefix : null;
     const ingestion = bundle.name === "EventStoreMetrics" && !isIdle ? `${bundle.prefix}events_ingested_total` : null;
-    out.push({ id: bundle.id, raftPrefix, ingestion, title: bundle.title, help: bundle.help.replace(/ See the module\.$/, ""), sections, isIdle });
+    const { id, prefix, title } = bundle;
+    out.push({ id, prefix, raftPrefix, ingestion, title, help: bundle.help.replace(/ See the module\.$/, ""), sections, isIdle });
   }
   const others = [];
   const known = new Map(Object.entries(metadata).map(([metric, all]) => [metric, all[0]]));
@@ -198,11 +199,23 @@ function markOverview(all, names) {
   for (const panel of headlines.filter(({ metric }) => commits.includes(metric))) Object.assign(panel, { isInOverview: true, height: PLAIN_HEIGHT });
 }
 
+/** The collapsible sections on the page, by their IDs. */
+const folds = new Map();
+
+/** Unfolds the sections that the state has open, and collapses the others. */
+export function showFolds() {
+  for (const [id, { fold, unfold }] of folds) {
+    fold.open = state.open.has(id);
+    unfold();
+  }
+}
+
 /**
  * Puts groups onto the page: the headlines of all bundles first, everything behind them folded up. `place(panel, isWide)` makes the
  * element of a panel, `onOpen` is told when a section unfolds.
  */
 export function layOut(all, place, onOpen) {
+  folds.clear();
   const out = [];
   for (const group of all) {
     const isHeadline = (panel) => panel.headline && !group.isIdle;
@@ -214,7 +227,7 @@ export function layOut(all, place, onOpen) {
       const panels = section.panels.filter((panel) => !isHeadline(panel));
       if (panels.length === 0) return null;
       const inside = make("div", { class: "grid" });
-      const fold = make("details", { class: "section", "data-section": section.id, open: state.open.has(section.id) },
+      const fold = make("details", { class: "section", "data-section": section.id, "data-place": section.id },
         make("summary", {}, make("h3", {}, section.title), make("span", { class: "count" }, counted(panels.length, "panel"))), inside);
       const unfold = () => {
         if (!fold.open || inside.children.length > 0) return;
@@ -226,14 +239,15 @@ export function layOut(all, place, onOpen) {
         const open = new Set(state.open);
         if (fold.open) open.add(section.id);
         else open.delete(section.id);
-        if (open.size !== state.open.size) change({ open });
+        if (open.size !== state.open.size) change(fold.open ? { open, place: section.id } : { open });
       });
-      return { fold, unfold };
+      folds.set(section.id, { fold, unfold });
+      return fold;
     }).filter(Boolean);
-    out.push(make("section", { class: "group", "data-bundle": group.id, "aria-label": group.title },
+    out.push(make("section", { class: "group", "data-bundle": group.id, "data-place": `${group.id}/`, "aria-label": group.title },
       make("h2", {}, group.title), make("p", { class: "help" }, ...prose(group.isIdle ? `Nothing recorded yet. ${group.help}` : group.help)), grid,
-      make("div", { class: "folds" }, ...sections.map(({ fold }) => fold))));
-    for (const { fold, unfold } of sections) if (fold.open) unfold();
+      make("div", { class: "folds" }, ...sections)));
   }
+  showFolds();
   return out;
 }

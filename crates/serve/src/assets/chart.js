@@ -295,6 +295,9 @@ export class Chart {
   }
 }
 
+/** The colour of the line at `index`. One with a meaning, such as failures, has its own. */
+export const lineColour = ({ tone }, index) => tone ? colour(tone) : seriesColour(index);
+
 /** Draws a line for each of `rows`, or just for the row whose key is `only`. A row's `band` holds the rows of its lower and upper edge. */
 export function drawLines(chart, frame, rows, span, only = null) {
   const { panel } = chart;
@@ -308,7 +311,7 @@ export function drawLines(chart, frame, rows, span, only = null) {
     scales: { x: { time: true }, y: { range: (u, low, high) => bounds(low, high, thresholds, panel.unit) } },
     axes: [timeAxis(), valueAxis((u, low, high, least) => valueTicks(low, high, least, panel.unit, isWhole(u, panel.unit)))],
     series: [{}, ...rows.map((row, index) => ({
-      stroke: () => seriesColour(index), width: 1.75, spanGaps: false, dash: row.isWatched ? [6, 3] : undefined,
+      stroke: () => lineColour(row, index), width: 1.75, spanGaps: false, dash: row.isWatched ? [6, 3] : undefined,
       points: { show: false }, show: !isAlone || row.key === only,
     })), ...edges.map(() => ({ stroke: "transparent", spanGaps: false, points: { show: false } }))],
     bands: banded.map((row, index) => {

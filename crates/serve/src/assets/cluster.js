@@ -1,12 +1,11 @@
 // @ts-check
 // The overview of a Raft cluster: a table with a row for each node, and a panel of the total throughput. A chain's table has the same base.
 
-import { ask } from "./api.js";
 import { failure, make, tableOf } from "./dom.js";
 import { inUnit, usualSeverity, written } from "./format.js";
+import { Reading, instant } from "./instant.js";
 import { factsQuery, membersOf, replicasOf } from "./members.js";
 import { labelRoles, learnIds } from "./nodes.js";
-import { filtered } from "./promql.js";
 import { state } from "./state.js";
 import { MANY, RELOAD } from "./worst.js";
 
@@ -37,14 +36,14 @@ export function throughput(prefix, hasRows) {
   const ofLeaders = `max without (${labelRoles.places.join(", ")}, node) (rate(${committed}[$window]) and ${prefix}isr_size > 0)`;
   const ofAnyNode = `max by (${groups}) (rate(${committed}[$window]))`;
   return {
-    metric: "throughput", title: "Throughput", question: "How much do all groups write, and do writes fail?",
+    metric: "throughput", title: "Throughput", question: "How much is written, and do writes fail?",
     kind: "lines", unit: "per_second", thresholds: [], states: [], labels: [], histogram: null, sumOf: committed,
     targets: [
-      { expression: writes('result="ok"'), legend: "writes" },
-      { expression: writes('result!="ok"'), legend: "failed writes" },
+      { expression: writes('result="ok"'), legend: "writes", tone: "series-0" },
+      { expression: writes('result!="ok"'), legend: "failed writes", tone: "bad" },
       // Every node of a group commits the same entries, but a follower that catches up does so faster. Only a leader has
       // replicas in sync.
-      ...hasRows ? [] : [{ expression: `sum(${ofLeaders} or on (${groups}) ${ofAnyNode})`, legend: "entries" }],
+      ...hasRows ? [] : [{ expression: `sum(${ofLeaders} or on (${groups}) ${ofAnyNode})`, legend: "entries", tone: "series-7" }],
     ],
   };
 }
@@ -103,13 +102,15 @@ export class QueriedTable {
   /**
    * @param {string} title
    * @param {string[][]} headings
+   * @param {(result: any[]) => number | void} show Shows the query's result. May return the seconds for which that is recent enough.
    * @param {number} [tabindex] 0 if the rows can scroll.
    */
-  constructor(title, headings, tabindex) {
-    /** The time and the filter of the rows. */
-    this.shown = "";
-    /** The next query starts no earlier than this time of `performance.now()`. */
-    this.restsUntil = 0;
+  constructor(title, headings, show, tabindex) {
+    this.reading = new Reading(({ data }) => show(data.result), (error) => {
+      // The rows may be those of another time or filter.
+      show([]);
+      this.problem.replaceChildren(failure(error));
+    });
     /** @type {HTMLElement} */
     this.title = make("h4", {}, title);
     /** @type {HTMLElement} */
@@ -120,26 +121,6 @@ export class QueriedTable {
     this.element = make("article", { id: title.toLowerCase(), "aria-label": title }, this.title,
       make("div", { class: "table", tabindex }, tableOf(headings, this.rows)), this.problem);
   }
-
-  /**
-   * Calls `load`, unless the table rests or already shows what is `wanted`.
-   * @param {string} wanted
-   * @param {() => Promise<void>} load
-   */
-  async refresh(wanted, load) {
-    const started = performance.now();
-    if (wanted === this.shown || started < this.restsUntil) return;
-    this.restsUntil = Infinity;
-    try {
-      await load();
-      this.shown = wanted;
-    } catch (error) {
-      this.problem.replaceChildren(failure(/** @type {Error & { query: string }} */ (error)));
-    } finally {
-      // Rest for as long as the query took, so that the table does not keep a large process busy.
-      this.restsUntil = performance.now() + (performance.now() - started);
-    }
-  }
 }
 
 export class NodeTable extends QueriedTable {
@@ -148,11 +129,9 @@ export class NodeTable extends QueriedTable {
    * @param {() => void} onNewIds Called when the table has learned which node runs on an instance.
    */
   constructor(prefix, onNewIds) {
-    super("Nodes", HEADINGS);
+    super("Nodes", HEADINGS, (result) => this.show(result));
     this.prefix = prefix;
     this.onNewIds = onNewIds;
-    /** A table of many groups waits until `until` for newer data, unless the user changes the `selection`. */
-    this.kept = { selection: "", until: 0 };
     /** @type {Member[]} */
     this.members = [];
     /** The causes to mark. @type {Cause[]} */
@@ -164,31 +143,24 @@ export class NodeTable extends QueriedTable {
    * @param {number} now The time of the newest data.
    * @param {Cause[]} causes The current causes.
    */
-  async update(now, causes) {
+  update(now, causes) {
     // The marks change with the rows of alerts, even while the table rests.
     this.causes = state.to === null ? causes : [];
     this.draw();
-    const time = state.to ?? now;
     // A filter for one node would hide what its peers report about it.
     const filter = Object.fromEntries(Object.entries(state.filter).filter(([name]) => labelRoles.groups.includes(name)));
     // The diagnosis of a disk may compare the nodes' medians.
     const hasMedian = this.causes.some(({ diagnosis }) => diagnosis?.cause === "disk");
-    const selection = JSON.stringify([state.to, filter]);
-    const started = performance.now();
-    if (selection === this.kept.selection && started < this.kept.until) return;
-    await this.refresh(JSON.stringify([time, filter, hasMedian]), async () => {
-      const { result } = await ask("query", { query: filtered(factsQuery(this.prefix, hasMedian), filter), time, step: DISK_WINDOW });
-      this.show(membersOf(result));
-      this.kept = { selection, until: replicasOf(result) > MANY ? started + 1000 * RELOAD : 0 };
-    });
+    this.reading.update({ ...instant(factsQuery(this.prefix, hasMedian), now, filter), step: DISK_WINDOW });
   }
 
-  /** @param {Member[]} members */
-  show(members) {
-    this.members = members;
+  /** @param {Parameters<typeof membersOf>[0]} result */
+  show(result) {
+    const members = this.members = membersOf(result);
     this.draw();
     this.problem.replaceChildren(members.length ? "" : make("p", { class: "empty" }, "No node has data at this time"));
     if (learnIds(members)) this.onNewIds();
+    return replicasOf(result) > MANY ? RELOAD : 0;
   }
 
   draw() {

@@ -28,7 +28,11 @@ export function failure({ message, query }) {
   if (text === undefined) return make("p", { class: "error", role: "alert" }, message);
   // A tab stays one, so that the mark stands under its character.
   const before = [...text].slice(0, column - 1).map((character) => character === "\t" ? "\t" : " ").join("");
-  return make("div", { class: "error", role: "alert" }, make("p", {}, why), make("pre", {}, `${text}\n${before}^`));
+  const caret = make("span", {}, "^");
+  const code = make("pre", {}, `${text}\n${before}`, caret);
+  // A long line scrolls, and must show its mark.
+  requestAnimationFrame(() => { code.scrollLeft = caret.offsetLeft - code.offsetLeft - code.clientWidth / 2; });
+  return make("div", { class: "error", role: "alert" }, make("p", {}, why), code);
 }
 
 /** What is to be said of answers, each text once: the first line of it, and all on a click. */

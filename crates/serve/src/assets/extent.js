@@ -1,7 +1,7 @@
 // @ts-check
 // The start of the charts. Until the user chooses a range, they begin with the data instead of leaving most of their width empty.
 
-import { state } from "./state.js";
+import { endTime, state } from "./state.js";
 
 /** The shortest fitted range, in seconds. */
 const SHORTEST = 10;
@@ -32,7 +32,7 @@ export function noteData(time) {
  * @returns {{ from: number, to: number }}
  */
 export function shownRange(now) {
-  const to = state.to ?? now;
+  const to = endTime(now);
   const from = state.from ?? to - state.range;
   const isFitted = state.isFitted && state.to === null && earliest < Infinity;
   return { from: isFitted ? Math.max(from, Math.min(earliest, to - SHORTEST)) : from, to };

@@ -56,10 +56,13 @@ export class PanelSearch {
       this.timer = setTimeout(() => this.apply(this.input.value), TYPING);
     });
     this.input.addEventListener("keydown", ({ key }) => {
-      if (key === "Escape") this.apply("");
       if (key !== "Enter") return;
       this.apply(this.input.value);
       if (state.find.trim()) byId("matches").focus({ preventScroll: true });
+    });
+    // Enter moves the focus to the results, so Escape must work outside the box too. Other fields have their own use for it.
+    addEventListener("keydown", ({ key, target }) => {
+      if (key === "Escape" && (target === this.input || !(target instanceof HTMLInputElement))) this.apply("");
     });
     onShortcut("f", this.input);
   }

@@ -1,19 +1,24 @@
-// The search box that restricts the panels and alerts to one consensus group.
+// The search box that restricts the page to one consensus group, and the check that the chosen group still exists.
 
 import { ask } from "./api.js";
 import { byId, make } from "./dom.js";
 import { groupLabels, groupName, groupOf, labelRoles } from "./nodes.js";
-import { change, state } from "./state.js";
+import { quoted } from "./promql.js";
+import { change, endTime, state } from "./state.js";
+import { RELOAD } from "./worst.js";
 
 /** The maximum number of suggestions. */
 const SUGGESTIONS = 20;
 
+/** The groups that have data at the end of the time range. */
 let names = [];
 /** The labels of each group, by its name. */
 let labelsByName = new Map();
 let loading = null;
 /** Metrics that every group has. Finding the groups among their series is much cheaper than among all series. */
 let witnesses = [];
+/** Returns the time of the newest data. */
+let now = () => Date.now() / 1000;
 
 /** Restricts the page to the group in `labels`, or to none if they name none. */
 export function showGroupOf(labels) {
@@ -23,16 +28,51 @@ export function showGroupOf(labels) {
 
 export const showGroup = (group) => showGroupOf({ group });
 
-/** Returns the labels of each group. */
+/** The selectors of series that show a group. `labels` are those that name groups. */
+function selectorsOf(labels) {
+  if (witnesses.length) return witnesses;
+  return labelRoles.names.length ? ["raft_node_info"] : labels.map((name) => `{${name}!=""}`);
+}
+
+/** Returns the labels of each group that has data at the end of the time range. */
 async function findGroups() {
-  const match = { "match[]": witnesses };
-  const all = await ask("labels", match);
+  const all = await ask("labels", { "match[]": witnesses });
   const used = groupLabels().filter((name) => all.includes(name));
   if (used.length === 0) return [];
-  if (used.length === 1) return (await ask(`label/${used[0]}/values`, match)).map((value) => ({ [used[0]]: value }));
-  const selectors = witnesses.length ? witnesses : labelRoles.names.length ? ["raft_node_info"] : used.map((name) => `{${name}!=""}`);
-  const { result } = await ask("query", { query: `count by (${used.join(", ")}) (${selectors.join(" or ")})` });
+  const query = selectorsOf(used).map((selector) => `count by (${used.join(", ")}) (${selector})`).join(" or ");
+  const { result } = await ask("query", { query, time: endTime(now()) });
   return result.map(({ metric }) => metric).filter(groupName);
+}
+
+/** The selector of all series of the group with exactly these `labels`. */
+const seriesOf = (labels) => `{${Object.entries(labels).map(([name, value]) => `${name}=${quoted(value)}`).join(",")}}`;
+
+/** Whether the history has any series of a group. */
+const hasExisted = async (labels) => (await ask("labels", { "match[]": seriesOf(labels) })).length > 0;
+
+/** The last check of the chosen group: its name, the times of the data and of `performance.now()`, and the result. */
+let checked = { name: "" };
+
+/** Why the chosen group has no current data, as a status and a sentence, or null if it has. */
+export const absenceOfGroup = () => checked.name === groupName(state.filter) ? checked.absence ?? null : null;
+
+/** Checks that the chosen group has current data. `hasRows` says that a group can run without series of its own. */
+export async function checkGroup(hasRows) {
+  const [name, labels, time] = [groupName(state.filter), groupOf(state.filter), now()];
+  if (!name) { checked = { name }; return; }
+  if (name === checked.name && (time === checked.time || performance.now() < checked.restsUntil)) return;
+  const check = checked = { name, time, restsUntil: Infinity, absence: absenceOfGroup() };
+  try {
+    // The results of rules outlive their group, so they do not count.
+    const query = (witnesses.length ? witnesses : [""]).map((metric) => `count(${metric}${seriesOf(labels)})`).join(" or ");
+    if ((await ask("query", { query, time })).result.length) check.absence = null;
+    else if (hasRows) check.absence = { status: "unknown", text: `The group ${name} has no series of its own now.` };
+    else if (await hasExisted(labels)) check.absence = { status: "gone", text: `The group ${name} is gone. An earlier time range shows its past.` };
+    else check.absence = { status: "unknown", text: `There is no group ${name}.` };
+  } catch {
+    check.time = null;
+  }
+  check.restsUntil = performance.now() + 1000 * RELOAD;
 }
 
 /** Reloads the names of the groups, and shows the search box if there are several. */
@@ -72,6 +112,8 @@ async function submit() {
     return;
   }
   if (!names.includes(text)) await loadGroups();
+  // A group that is gone is not offered, but its full name still leads to its past.
+  if (!names.includes(text) && await hasExisted({ group: text }).catch(() => false)) { showGroup(text); return; }
   const found = matching();
   const candidates = [found.filter((name) => name === text), found.filter((name) => name.endsWith(`/${text}`)), found];
   const [group] = candidates.find((all) => all.length === 1) ?? [];
@@ -87,14 +129,16 @@ export function showSearch() {
   byId("group").setCustomValidity("");
 }
 
-export function startSearch() {
+/** Connects the search box. `newest` returns the time of the newest data. */
+export function startSearch(newest) {
+  now = newest;
   const input = byId("group");
   input.addEventListener("focus", loadGroups);
   input.addEventListener("input", ({ inputType }) => {
     input.setCustomValidity("");
     suggest();
-    // A suggestion was chosen, or the box was cleared with its button.
-    if (inputType === undefined || inputType === "insertReplacementText") submit();
+    // A suggestion was chosen, or the box was emptied.
+    if (inputType === undefined || inputType === "insertReplacementText" || !input.value.trim()) submit();
   });
   byId("search").addEventListener("submit", (event) => { event.preventDefault(); submit(); });
   showSearch();

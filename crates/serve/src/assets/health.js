@@ -18,12 +18,15 @@ function reasonOf({ why, components = [] }) {
   return [rest, ...checks.slice(0, LISTED), more].filter(Boolean).join("; ");
 }
 
-/** The status to show, and its reason. `isCurrent` is false while the page receives no fresh data. */
-function verdict({ health, causes }, isCurrent) {
-  if (!["ok", "healthy", "degraded"].includes(health.status)) {
-    return [["warning", "critical"].includes(health.status) ? health.status : "failing", reasonOf(health)];
+/** The status of the whole process, and its reason. */
+function verdict({ health, causes }, { isHeard, isCurrent }) {
+  const isWell = ["ok", "healthy", "degraded"].includes(health.status);
+  const reported = ["warning", "critical"].includes(health.status) ? health.status : "failing";
+  // A process that says that it is failing, such as with a stuck engine, needs no fresh data to be believed.
+  if (!isCurrent && !(isHeard && !isWell && reported === "failing")) {
+    return ["unknown", `There is no current data.${isWell ? "" : ` The last status was ${reported}.`}`];
   }
-  if (!isCurrent) return ["unknown", "There is no current data."];
+  if (!isWell) return [reported, reasonOf(health)];
   if (!causes) return ["unknown", "The alerts cannot be read."];
   // Only a health report that observes the rules takes alerts and their silences into account. It never sees those of a backend.
   const firing = causes.filter(({ state, severity }) => state === "firing" && usualSeverity(severity) !== "info");
@@ -36,6 +39,13 @@ function verdict({ health, causes }, isCurrent) {
   return ["healthy", ""];
 }
 
+/** Adds what is known of a chosen group that has no data. The health of the process must not pass for that of the group. */
+function withAbsence([status, why], absence) {
+  if (!absence || status === "unknown") return [status, why];
+  if (["healthy", "pending"].includes(status)) return [absence.status, `${absence.text} The process as a whole is ${status}.`];
+  return [status, `${absence.text} ${why}`];
+}
+
 function chip({ name, state, issues = [], pending = [], checks = [] }) {
   const shown = state === "healthy" && pending.length ? "pending" : state;
   const what = shown === "unknown" ? "It has no checks, and no alerting rule with data."
@@ -44,16 +54,21 @@ function chip({ name, state, issues = [], pending = [], checks = [] }) {
     `${name} `, make("span", { class: "quiet" }, shown));
 }
 
-export function showHealth(tick, isCurrent) {
-  const [status, why] = verdict(tick, isCurrent);
-  const components = status === "unknown" ? [] : (tick.health.components ?? []).map(chip);
+/**
+ * Shows the health of a tick. `isHeard` is false while the process is silent, and `isCurrent` while there is no fresh data for any
+ * reason. `absence` says why the chosen group has no data.
+ */
+export function showHealth(tick, { isHeard = true, isCurrent = true, absence = null } = {}) {
+  const [status, why] = withAbsence(verdict(tick, { isHeard, isCurrent }), absence);
+  const components = !isCurrent || ["unknown", "gone"].includes(status) ? [] : (tick.health.components ?? []).map(chip);
   const degraded = (tick.health.degraded ?? []).map(({ what }) => what).filter((what) => !why.includes(what));
   const unchecked = tick.health.unchecked ?? [];
   const element = byId("health");
-  const signature = JSON.stringify([status, why, degraded, unchecked, components.map(({ textContent }) => textContent)]);
+  const isOutdated = !isCurrent || !tick.causes;
+  const signature = JSON.stringify([status, why, isOutdated, degraded, unchecked, components.map(({ textContent }) => textContent)]);
   if (element.dataset.shown === signature) return;
   element.dataset.shown = signature;
-  element.className = `health ${status}`;
+  element.className = `health ${status}${isOutdated ? " outdated" : ""}`;
   element.dataset.status = status;
   const problems = degraded.slice(0, LISTED).map((what) => make("li", {}, what));
   if (degraded.length > LISTED) problems.push(make("li", {}, `and ${degraded.length - LISTED} more`));

@@ -1,10 +1,11 @@
 // A panel: a question, and the chart that answers it. It knows what to ask for a range and for each tick, and draws what comes.
 
-import { answer } from "./api.js";
+import { answer, isRefusal } from "./api.js";
 import { withBands } from "./bands.js";
 import { isEverRecorded } from "./bundles.js";
-import { Chart, Frame, drawLines, empty, keyOf, latest } from "./chart.js";
-import { colour, failure, make, notes, prose, say, seriesColour } from "./dom.js";
+import { Chart, Frame, drawLines, empty, keyOf, latest, lineColour } from "./chart.js";
+import { withExactCounts } from "./counts.js";
+import { colour, failure, make, notes, prose, say } from "./dom.js";
 import { EventList } from "./events.js";
 import { noteData, shownRange } from "./extent.js";
 import { inUnit, moment, named, telling, written } from "./format.js";
@@ -74,6 +75,8 @@ export class Panel {
       this.body, make("div", { class: "below" }, this.at, this.portion, this.legend, this.tools.buttons),
       this.tools.menu, this.slowest?.element, this.slowest?.preview, this.events.element, this.notes,
     );
+    // The results of a search and of a query belong to the place of their box.
+    if (!spec.origin && !spec.isQuery) this.element.dataset.place = this.id;
     this.chart = new Chart(this.body, spec, {
       onCursor: (index) => this.point(index),
       onSelect: onRange,
@@ -123,7 +126,9 @@ export class Panel {
     const companions = this.isTimeline && this.spec.companions
       ? [...this.spec.companions.numbers, ...this.spec.companions.changes] : [];
     const step = `${Math.round(this.view().step * 1000)}ms`;
-    const write = ({ expression }) => filtered(expression.replaceAll("$step", step), state.filter);
+    const countsEvents = this.spec.type === "counter" && this.spec.unit === "number";
+    const exact = (expression) => countsEvents ? withExactCounts(expression) : expression;
+    const write = ({ expression }) => filtered(exact(expression).replaceAll("$step", step), state.filter);
     return [...lines, ...companions].map((target) => ({ ...target, text: write(target) }));
   }
 
@@ -234,8 +239,12 @@ export class Panel {
     this.holeEnd = null;
     this.chart.destroyPlot();
     this.body.replaceChildren(failure(error));
-    // It may have been for a moment.
-    this.isDue = state.to === null;
+    // The figure and the legend may be those of another time or filter.
+    Object.assign(this, { frame: null, columns: null, rows: [], total: null, isCoarse: false });
+    this.events.show([]);
+    say(this.portion, "");
+    this.point(null, true);
+    this.isDue = state.to === null || !isRefusal(error);
   }
 
   /** Takes what a tick says. */
@@ -288,7 +297,8 @@ export class Panel {
     if (splitBy !== TOTAL && !this.names.includes(splitBy)) this.names.push(splitBy);
     const unlabelled = this.asked[0]?.summed ? "total" : splitBy === TOTAL ? this.spec.title : `no ${labelName(splitBy)}`;
     for (const row of this.frame.rows.values()) {
-      const { legend, title } = this.asked[row.target] ?? {};
+      const { legend, title, tone } = this.asked[row.target] ?? {};
+      row.tone = tone;
       row.name = named(row.labels, title ? "" : legend, this.names, title ?? unlabelled, this.spec.labelName);
       // What an alert looks at, beside what the panel is about.
       const watching = this.spec.targets.length > this.spec.thresholds.length && !this.isHeatmap && !this.isTimeline;
@@ -352,7 +362,7 @@ export class Panel {
     // Lines keep their order, and so their colours, when their ranks change.
     const drawn = all.filter((row) => worst.includes(row));
     drawLines(this.chart, this.frame, drawn, window, this.only);
-    return worst.map((row) => ({ ...row, colour: seriesColour(drawn.indexOf(row)) }));
+    return worst.map((row) => ({ ...row, colour: lineColour(row, drawn.indexOf(row)) }));
   }
 
   drawTimeline(window) {

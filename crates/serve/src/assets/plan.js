@@ -5,7 +5,7 @@ import { ask } from "./api.js";
 import { shownRange } from "./extent.js";
 import { filtered } from "./promql.js";
 import { totalRate } from "./split.js";
-import { state } from "./state.js";
+import { endTime, state } from "./state.js";
 import { MANY, count, narrowed, orderOf } from "./worst.js";
 
 /** @typedef {import("./split.js").Spec} Spec */
@@ -44,7 +44,7 @@ const fewerPoints = (samples, series) => Math.min(POINTS, Math.max(MIN_POINTS, M
  * @param {number} shortest The shortest step.
  */
 export function view(now, shortest, points = POINTS, isFitted = false) {
-  const { from, to } = isFitted ? shownRange(now) : { from: state.from ?? now - state.range, to: state.to ?? now };
+  const { from, to } = isFitted ? shownRange(now) : { from: state.from ?? now - state.range, to: endTime(now) };
   const least = Math.max(shortest, 0.5);
   const step = Math.max(least, Math.ceil((to - from) / points / least) * least);
   return { from, to, step, isLive: state.to === null };

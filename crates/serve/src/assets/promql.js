@@ -3,7 +3,7 @@
 /** Words that take a list of labels in parentheses. */
 const GROUPING = new Set(["by", "without", "on", "ignoring", "group_left", "group_right"]);
 /** Words that are no metrics. */
-const WORDS = new Set(["and", "or", "unless", "bool", "offset", "atan2", "inf", "nan"]);
+const WORDS = new Set(["and", "or", "unless", "bool", "offset", "atan2", "inf", "nan", "anchored", "smoothed"]);
 
 export const FUNCTIONS = ("abs absent absent_over_time avg avg_over_time bottomk ceil changes clamp clamp_max clamp_min count "
   + "count_over_time count_values delta deriv exp floor group histogram_count histogram_fraction histogram_quantile histogram_sum "
@@ -29,7 +29,7 @@ function endOf(text, at) {
   return text.length;
 }
 
-const quoted = (text) => `"${text.replace(/\\/g, "\\\\").replace(/"/g, '\\"').replace(/\n/g, "\\n")}"`;
+export const quoted = (text) => `"${text.replace(/\\/g, "\\\\").replace(/"/g, '\\"').replace(/\n/g, "\\n")}"`;
 const literally = (text) => text.replace(/[.*+?^${}()|[\]\\]/g, "\\$&");
 
 /** The matchers of a filter, which maps each label to one value or a list. Series without the label also match. */
@@ -63,7 +63,8 @@ export function filtered(text, filter) {
     } else if ("\"'`[".includes(character)) {
       end = endOf(text, at);
     } else {
-      const number = /^\d[\d.]*([eE][+-]?\d+)?\w*/.exec(rest)?.[0];
+      // A number, a duration, or a placeholder for one, such as `$window`.
+      const number = /^(\d[\d.]*([eE][+-]?\d+)?|\$)\w*/.exec(rest)?.[0];
       if (number) end = at + number.length;
     }
     out += piece ?? text.slice(at, end);

@@ -5,7 +5,7 @@ import { byId, make } from "./dom.js";
 import { shownRange } from "./extent.js";
 import { dateAndTime, lasting } from "./format.js";
 import { DEFAULT_RANGE, RANGES, change, state } from "./state.js";
-import { moved, parseRange } from "./times.js";
+import { MAX_RANGE, moved, parseRange } from "./times.js";
 
 /** @param {string} id */
 const input = (id) => /** @type {HTMLInputElement} */ (byId(id));
@@ -22,6 +22,17 @@ export function showRange() {
   byId("later").ariaDisabled = String(isLive);
   byId("now").hidden = isLive;
   fillForm();
+}
+
+/**
+ * Makes a range that ends in the future follow the newest data instead, because nothing has a value at its end.
+ * @param {number} now The time of the newest data.
+ * @param {number} slack The seconds by which the end of a link to the present can be ahead of `now`.
+ */
+export function keepOutOfFuture(now, slack) {
+  const { from, to } = state;
+  if (from === null || to === null || to <= now + slack) return;
+  change({ range: Math.min(Math.ceil((from < now ? now : to) - from), MAX_RANGE), from: null, to: null }, { isCorrection: true });
 }
 
 function fillForm() {

@@ -216,8 +216,9 @@ export class Slowest {
     change({ selected: span && { panel: this.panel, from: Math.floor(span.from), to: Math.ceil(span.to) } });
   }
 
-  /** Updates the preview: the few slowest operations of the panel's time range. */
-  async updatePreview() {
+  /** Updates the preview, which has the few slowest operations of the panel's time range, or retries a list that has failed. */
+  async update() {
+    if (this.span && this.hasFailed) this.fill(this.span);
     const started = performance.now();
     if (!hasOperations || this.span || started < this.restsUntil) return;
     this.restsUntil = Infinity;
@@ -242,16 +243,27 @@ export class Slowest {
     this.signature = signature;
     this.controller.abort();
     this.controller = new AbortController();
+    this.hasFailed = false;
     this.element.hidden = !span;
     this.button.ariaExpanded = String(Boolean(span));
     this.list.replaceChildren();
     if (!span) return;
     this.heading.textContent = `Slowest operations from ${moment(span.from)} to ${moment(span.to)}`;
     this.list.append(make("p", { class: "quiet" }, "Loading…"));
+    if (await this.fill(span)) this.element.scrollIntoView({ block: "nearest" });
+  }
+
+  /**
+   * Lists the operations of a span. Returns false if another span has been selected meanwhile.
+   * @param {Span} span
+   */
+  async fill(span) {
     const { signal } = this.controller;
+    this.hasFailed = false;
     const content = await load(this.metric, span, signal);
-    if (signal.aborted) return;
+    if (signal.aborted) return false;
     this.list.replaceChildren(...content);
-    this.element.scrollIntoView({ block: "nearest" });
+    this.hasFailed = content[0].matches(".error");
+    return true;
   }
 }

@@ -1,4 +1,4 @@
-// What is shown, kept in the address behind the `#`: a link to the page is a link to this view.
+// What is shown: a filter, a time and a place. It is kept in the address behind the `#`, so a link to the page is a link to this view.
 
 import { forgetColours } from "./dom.js";
 import { MAX_RANGE } from "./times.js";
@@ -7,6 +7,10 @@ import { MAX_RANGE } from "./times.js";
 export const RANGES = [[300, "5m"], [900, "15m"], [3600, "1h"], [21_600, "6h"], [86_400, "24h"]];
 
 export const DEFAULT_RANGE = 300;
+
+/** The places that every page has. */
+export const OVERVIEW = "overview";
+export const QUERY = "query";
 
 const listeners = new Set();
 
@@ -19,8 +23,10 @@ export const state = {
   from: null,
   /** @type {number | null} */
   to: null,
-  /** Label to value: series without the label are shown as well. */
+  /** Label to value: series without the label are shown as well. @type {Record<string, string>} */
   filter: {},
+  /** The ID of the section, fold or panel that the window shows. */
+  place: OVERVIEW,
   /** Ids of the groups that are unfolded. */
   open: new Set(),
   /** The label by which each panel is split, by panel ID. */
@@ -35,6 +41,12 @@ export const state = {
   /** "light", "dark", or what the system says. */
   theme: "",
 };
+
+/** The end of the time range, given the time of the newest data. @type {(now: number) => number} */
+export const endTime = (now) => state.to ?? now;
+
+/** The place of an address that names none: what it opens. */
+const impliedPlace = () => state.enlarged ?? state.selected?.panel ?? (state.query ? QUERY : [...state.open].at(-1) ?? OVERVIEW);
 
 /** Tells of changes: the names of what changed are given. */
 export function follow(listener) { listeners.add(listener); }
@@ -73,6 +85,7 @@ function read() {
   state.selected = panel ? { panel, from: Number(from), to: Number(to) } : null;
   state.query = given.get("q") ?? "";
   state.find = given.get("find") ?? "";
+  state.place = given.get("at") ?? impliedPlace();
   state.theme = ["light", "dark"].includes(given.get("theme")) ? given.get("theme") : saved();
 }
 
@@ -80,7 +93,7 @@ function saved() {
   try { return localStorage.getItem("tachometer-theme") ?? ""; } catch { return ""; }
 }
 
-/** What one goes back from; a section that was unfolded and a theme are not. */
+/** What one goes back from; a place, an unfolded section and a theme are not. */
 const STEPS = ["range", "from", "to", "filter", "query", "split", "enlarged", "selected"];
 
 function write(isStep) {
@@ -94,6 +107,7 @@ function write(isStep) {
   if (state.selected) out.set("slowest", `${state.selected.panel}=${state.selected.from}-${state.selected.to}`);
   if (state.query) out.set("q", state.query);
   if (state.find) out.set("find", state.find);
+  if (state.place !== impliedPlace()) out.set("at", state.place);
   if (state.theme && state.theme !== saved()) out.set("theme", state.theme);
   const hash = out.toString();
   const address = hash ? `#${hash}` : location.pathname + location.search;
@@ -101,11 +115,11 @@ function write(isStep) {
   else history.replaceState(null, "", address);
 }
 
-/** Changes what is shown, and the address. */
-export function change(what) {
+/** Changes what is shown, and the address. A correction replaces the address, so that going back does not return to it. */
+export function change(what, { isCorrection = false } = {}) {
   Object.assign(state, "range" in what && { isFitted: false }, what);
   const names = new Set(Object.keys(what));
-  write(STEPS.some((name) => names.has(name)));
+  write(!isCorrection && STEPS.some((name) => names.has(name)));
   for (const listener of listeners) listener(names);
 }
 

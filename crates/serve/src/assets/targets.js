@@ -1,10 +1,9 @@
 // @ts-check
 // The overview of a fleet: how many of its targets are up.
 
-import { ask } from "./api.js";
 import { make, say } from "./dom.js";
 import { written } from "./format.js";
-import { state } from "./state.js";
+import { Reading, instant } from "./instant.js";
 
 /** A target has no `fleet_target_up` until its first scrape has ended. */
 const COUNTS = { all: "sum(fleet_targets)", up: "sum(fleet_target_up)", scraped: "count(fleet_target_up)" };
@@ -18,9 +17,12 @@ export const hasTargets = ({ bundles, names }) => bundles.some(({ name }) => nam
 
 export class TargetCount {
   constructor() {
-    /** The time of the counts. */
-    this.shown = NaN;
-    this.isAsking = false;
+    this.reading = new Reading(({ data }) => {
+      /** @type {Record<string, number>} */
+      const counts = {};
+      for (const { metric, value } of data.result) counts[metric.count] = Number(value[1]);
+      this.showCounts(counts);
+    }, ({ message }) => this.show("unknown", "unknown", message));
     /** @type {HTMLElement} */
     this.count = make("strong");
     /** @type {HTMLElement} */
@@ -33,22 +35,8 @@ export class TargetCount {
    * Shows the counts at the end of the time range. Like health, they ignore the page's filters.
    * @param {number} now The time of the newest data.
    */
-  async update(now) {
-    const time = state.to ?? now;
-    if (time === this.shown || this.isAsking) return;
-    this.isAsking = true;
-    try {
-      const { result } = await ask("query", { query: QUERY, time });
-      /** @type {Record<string, number>} */
-      const counts = {};
-      for (const { metric, value } of result) counts[metric.count] = Number(value[1]);
-      this.showCounts(counts);
-      this.shown = time;
-    } catch (error) {
-      this.show("unknown", "unknown", /** @type {Error} */ (error).message);
-    } finally {
-      this.isAsking = false;
-    }
+  update(now) {
+    this.reading.update(instant(QUERY, now, {}));
   }
 
   /** @param {Record<string, number | undefined>} counts */

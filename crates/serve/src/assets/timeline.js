@@ -6,10 +6,11 @@ import { named, telling } from "./format.js";
 import { labelRoles, reporterId, withOwnNode } from "./nodes.js";
 
 const LANE = 22;
-/** The width of the column of lane names, in pixels. It fits the longest name, except on a phone. */
+/** The width of the column of lane names, in pixels. It fits the longest name, but leaves most of a phone to the lanes. */
 function gutter({ gutter: least = 74 }, lanes) {
   const longest = Math.max(0, ...lanes.map(({ name }) => name.length));
-  return innerWidth < 620 ? 54 : Math.max(least, Math.min(6 * longest + 16, 260));
+  const fitting = 6 * longest + 16;
+  return innerWidth < 620 ? Math.max(54, Math.min(fitting, 0.42 * innerWidth)) : Math.max(least, Math.min(fitting, 260));
 }
 /** From here on, in seconds, a step is longer than an election usually takes to be seen by all. */
 const COARSE = 3;

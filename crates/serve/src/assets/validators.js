@@ -1,13 +1,12 @@
 // @ts-check
 // The overview of a BFT chain: a table of its validators, worst first. `tacho top` has the same.
 
-import { ask } from "./api.js";
 import { QueriedTable } from "./cluster.js";
+import { withExactCounts } from "./counts.js";
 import { make } from "./dom.js";
 import { counted, inUnit, written } from "./format.js";
+import { instant } from "./instant.js";
 import { labelRoles } from "./nodes.js";
-import { filtered } from "./promql.js";
-import { state } from "./state.js";
 
 /** @typedef {{ name: string, chain: string, facts: Record<string, number> }} Validator */
 
@@ -29,8 +28,8 @@ function statesQuery() {
 /** The columns, in the order in which they rank the validators. */
 const factQueries = () => ({
   state: statesQuery(),
-  proposals: "round(increase(hotstuff_validator_missed_proposals_total[5m]))",
-  votes: "round(increase(hotstuff_validator_missed_votes_total[5m]))",
+  proposals: withExactCounts("increase(hotstuff_validator_missed_proposals_total[5m])"),
+  votes: withExactCounts("increase(hotstuff_validator_missed_votes_total[5m])"),
   power: "hotstuff_validator_power_ratio",
 });
 /** Each fact is the worst that any node reports. */
@@ -62,7 +61,7 @@ function worstFirst(result) {
 export class ValidatorTable extends QueriedTable {
   /** @param {[number, string][]} states The values of `VALIDATOR_STATE`, with their names. */
   constructor(states) {
-    super("Validators", HEADINGS, 0);
+    super("Validators", HEADINGS, (result) => this.show(worstFirst(result)), 0);
     this.states = new Map(states);
   }
 
@@ -70,12 +69,8 @@ export class ValidatorTable extends QueriedTable {
    * Shows the validators at the end of the time range.
    * @param {number} now The time of the newest data.
    */
-  async update(now) {
-    const time = state.to ?? now;
-    await this.refresh(JSON.stringify([time, state.filter]), async () => {
-      const { result } = await ask("query", { query: filtered(factsQuery(), state.filter), time });
-      this.show(worstFirst(result));
-    });
+  update(now) {
+    this.reading.update(instant(factsQuery(), now));
   }
 
   /** @param {Validator[]} validators */

@@ -11,6 +11,7 @@ use test_support::loopback::free_address;
 pub const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// WebDriver's codes for special keys.
+pub const BACKSPACE: &str = "\u{e003}";
 pub const TAB: &str = "\u{e004}";
 pub const LEFT: &str = "\u{e012}";
 pub const ENTER: &str = "\u{e007}";

@@ -18,6 +18,7 @@ mod rows;
 mod sentences;
 mod service;
 mod slowest;
+mod state;
 mod timeline;
 mod validators;
 

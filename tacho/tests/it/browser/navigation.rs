@@ -136,7 +136,7 @@ fn health_takes_one_line_and_leaves_the_first_screen_to_the_cluster() {
         ['disk has a warning', [{ check: 'space', what: 'the disk is <b>full</b>' }]],
         ['the engine has stopped', []],
       ].map(([why, issues]) => {
-        showHealth({ health: { status: 'warning', why, components: [{ name: 'disk', state: 'warning', issues }] } }, true);
+        showHealth({ health: { status: 'warning', why, components: [{ name: 'disk', state: 'warning', issues }] } });
         return document.querySelector('#health .why').textContent;
       }))";
     let expected = ["", "rules are behind", "the disk is <b>full</b>", "the engine has stopped"];
