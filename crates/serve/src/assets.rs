@@ -1,6 +1,7 @@
 //! The dashboard's files, embedded unchanged from `assets`. There is no build step, and nothing is
-//! loaded from other origins. Each file is compressed once, on first use. The exception is the
-//! index page, which is compressed for every request, because it depends on the request path.
+//! loaded from other origins. Each file is compressed once, on first use, and scripts lose their
+//! comments then. The exception is the index page, which is compressed for every request, because
+//! it depends on the request path.
 //!
 //! Clients revalidate cached files on every use (`ETag`, `Cache-Control: no-cache`), so the
 //! dashboard never mixes files from two versions. [`CONTENT_SECURITY_POLICY`] grants only the
@@ -176,7 +177,33 @@ fn compressed_file(index: usize, coding: Coding) -> Option<Compressed> {
     static CACHE: [[OnceLock<Option<Compressed>>; Coding::ALL.len()]; FILES.len()] =
         [const { [const { OnceLock::new() }; Coding::ALL.len()] }; FILES.len()];
     let entry = &CACHE.get(index)?[coding as usize];
-    entry.get_or_init(|| compress(FILES[index].content, coding)).clone()
+    let File { content_type, content, .. } = FILES[index];
+    let compressed = entry.get_or_init(|| match content_type {
+        SCRIPT => compress(&without_comments(content), coding),
+        _ => compress(content, coding),
+    });
+    compressed.clone()
+}
+
+/// Empties the lines of a script that have only a `//` or `/**` comment. The lines remain, so that
+/// an error in a browser has the line number of the source. A licence, in `/*!`, remains too.
+///
+/// This does not parse the script, so no line within a template literal may begin like a comment.
+fn without_comments(script: &[u8]) -> Vec<u8> {
+    let mut kept = Vec::with_capacity(script.len());
+    let mut is_in_comment = false;
+    for line in script.split_inclusive(|byte| *byte == b'\n') {
+        let text = line.trim_ascii_start();
+        let code = if is_in_comment || text.starts_with(b"/**") {
+            let end = text.windows(2).position(|pair| pair == b"*/");
+            is_in_comment = end.is_none();
+            end.map(|end| &text[end + 2..])
+        } else {
+            (!text.starts_with(b"//")).then_some(line)
+        };
+        kept.extend_from_slice(code.unwrap_or(b"\n"));
+    }
+    kept
 }
 
 #[cfg(all(test, feature = "page"))]

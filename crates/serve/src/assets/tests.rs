@@ -24,6 +24,23 @@ fn dashboard_download_stays_within_its_size_limit() {
 }
 
 #[test]
+fn scripts_lose_their_comments_but_keep_their_code_lines_and_licence() {
+    let lines = [
+        ("/*! A licence. */", "/*! A licence. */"),
+        ("  // A remark.", ""),
+        ("/**", ""),
+        (" * @param {number} a", ""),
+        (" */", ""),
+        ("/** @type {number} */ const b = a", " const b = a"),
+        ("  * 2; // Twice.", "  * 2; // Twice."),
+        ("f(/** @type {string} */ ('//'));", "f(/** @type {string} */ ('//'));"),
+    ];
+    let script = lines.map(|(line, _)| line).join("\n");
+    let expected = lines.map(|(_, line)| line).join("\n");
+    assert_eq!(String::from_utf8(without_comments(script.as_bytes())).unwrap(), expected);
+}
+
+#[test]
 fn referenced_files_exist_and_none_are_external() {
     // Returns the names of the files that `text` refers to with a quoted relative path.
     let referenced_files = |text: &str| {
