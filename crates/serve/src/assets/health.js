@@ -42,8 +42,9 @@ function verdict({ health, causes }, { isHeard, isCurrent }) {
 /** Adds what is known of a chosen group that has no data. The health of the process must not pass for that of the group. */
 function withAbsence([status, why], absence) {
   if (!absence || status === "unknown") return [status, why];
-  if (["healthy", "pending"].includes(status)) return [absence.status, `${absence.text} The process as a whole is ${status}.`];
-  return [status, `${absence.text} ${why}`];
+  if (status === "healthy") return [absence.status, `${absence.text} The process as a whole is healthy.`];
+  // The group may be a victim of the problem, so it is not called gone.
+  return [status, `The chosen group has no current data. ${why}`];
 }
 
 function chip({ name, state, issues = [], pending = [], checks = [] }) {
