@@ -472,6 +472,7 @@ fn each_restart_of_a_crash_loop_is_an_event() {
     }
     let browser = Browser::start(1440, 1000);
     browser.go(&process.url());
-    browser.wait("an event", |browser| browser.text("#happened .events li"));
-    assert_eq!(browser.count("#happened .events li[data-time]"), 6);
+    browser.wait("six events", |browser| {
+        (browser.count("#happened .events li[data-time]") == 6).then_some(())
+    });
 }

@@ -8,7 +8,7 @@ use tachometer::{Monitor, Registry};
 use test_support::run_isolated;
 
 use crate::browser::driver::Browser;
-use crate::browser::{check_phone_layout, save_screenshot, visible_texts, wait_for_texts};
+use crate::browser::{check_phone_layout, save_screenshot, wait_for_texts};
 use crate::common::command::tacho;
 use crate::common::running::Cluster;
 use crate::post_mortem::write_history;
@@ -82,6 +82,6 @@ fn a_panic_is_shown_although_the_process_was_healthy() {
         let browser = start_browser();
         let _server = open(&browser, &[folder.path()]);
         wait_for_texts(&browser, "#endings strong", &["The process panicked"]);
-        assert_eq!(visible_texts(&browser, "#alerts h2"), json!(["No alerts"]));
+        wait_for_texts(&browser, "#alerts h2", &["No alerts"]);
     });
 }

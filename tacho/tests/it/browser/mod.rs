@@ -238,22 +238,27 @@ fn check_selector_filters(browser: &Browser) {
 fn check_filters_and_links(browser: &Browser, url: &str) {
     let button = "[data-metric=raft_entries_committed_total] .legend button";
     wait_for_panels(browser);
-    browser.wait("series in a legend", |browser| (browser.count(button) == 3).then_some(()));
-    browser.run(&format!("document.querySelectorAll({button:?})[1].click()"));
+    // Count and click in one script, because a reload can empty the legend between two.
+    let click_second = |is_shift_down: bool| {
+        let script = format!(
+            "const all = document.querySelectorAll({button:?});
+             return all.length === 3 && all[1].dispatchEvent(new MouseEvent('click', {{ shiftKey: {is_shift_down} }}))"
+        );
+        browser.wait("three series", |browser| (browser.run(&script) == true).then_some(()));
+    };
+    click_second(false);
     // A click isolates one series in this panel, and a second click restores the rest.
     browser.wait("one series", |browser| (browser.count(button) == 1).then_some(()));
     assert_eq!(browser.count("#filters .chip"), 0);
-    browser.run(&format!("document.querySelector({button:?}).click()"));
-    browser.wait("all series", |browser| (browser.count(button) == 3).then_some(()));
+    browser.click(button);
     // A shift-click filters all panels. This panel then has one series, and no legend buttons.
-    browser.run(&format!(
-        "document.querySelectorAll({button:?})[1].dispatchEvent(new MouseEvent('click', {{ shiftKey: true, bubbles: true }}))"
-    ));
+    click_second(true);
     browser.wait("a filter", |browser| (browser.count("#filters .chip") == 1).then_some(()));
     browser.wait("only one series", |browser| (browser.count(button) == 0).then_some(()));
-    browser
-        .wait("the other panels", |browser| (browser.count("[aria-busy=true]") == 0).then_some(()));
-    assert_eq!(browser.count(".panel .error"), 0, "{:?}", browser.text(".panel .error"));
+    // A query that a busy process refuses is retried. One that the filter has broken keeps failing.
+    browser.wait("the other panels", |browser| {
+        (browser.count("[aria-busy=true], .panel .error") == 0).then_some(())
+    });
     browser.run("document.querySelector('[data-range=\"900\"]').focus()");
     browser.press(ENTER);
     let pressed = "[data-range=\"900\"][aria-pressed=true]";
