@@ -195,7 +195,7 @@ fn responder_returns_a_single_update() {
     let update: Value = serde_json::from_slice(update.body()).unwrap();
     assert_eq!(update["data"]["values"][0]["result"][0]["value"][1], "3");
     let script = responder.respond("GET", "/page/app.js", []);
-    assert!(script.status() == 200 && script.body().starts_with(b"//"));
+    assert!(script.status() == 200 && script.body().trim_ascii_start().starts_with(b"import "));
 }
 
 #[test]
