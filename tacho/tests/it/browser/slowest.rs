@@ -81,8 +81,12 @@ fn is_listed(browser: &Browser, stage: &str, Write { node, id, .. }: &Write) -> 
 /// The test cannot read the time axis, so it corrects the click position by the difference between
 /// the write's time and the selected time.
 fn find(browser: &Browser, server: &Cluster, stage: &str, write: &Write) {
+    // On a busy machine, rows of alerts about the lack of CPU push the chart out of the window.
+    let show_chart = format!(
+        "scrollTo(0, 0); document.querySelector('{PANEL} .chart')?.scrollIntoView({{ block: 'nearest' }})"
+    );
     let reset_view = format!(
-        "document.querySelector('{PANEL} [data-tool=slowest][aria-expanded=true]')?.click(); scrollTo(0, 0)"
+        "document.querySelector('{PANEL} [data-tool=slowest][aria-expanded=true]')?.click(); {show_chart}"
     );
     let selected_time =
         "const found = /slowest=.*=(\\d+)-(\\d+)/.exec(decodeURIComponent(location.hash));
@@ -91,6 +95,7 @@ fn find(browser: &Browser, server: &Cluster, stage: &str, write: &Write) {
     browser.go(&server.dashboard_url());
     let previewed = format!("{PANEL} .preview tbody tr");
     browser.wait("three writes before any click", |browser| {
+        browser.run(&show_chart);
         (browser.count(&previewed) == 3).then_some(())
     });
     let mut position = 1.0_f64;
