@@ -35,6 +35,9 @@ impl MatchOp {
 
 /// A selector's condition on one label. A missing label is treated as having an empty value.
 ///
+/// `=` and `!=` compare the labels `le` and `quantile` as numbers, because Prometheus 2 has `"1"` where
+/// Prometheus 3 has `"1.0"`, and a rule may come from either.
+///
 /// ```
 /// use tachometer::query::{Labels, MatchOp, Matcher};
 /// let matcher = Matcher::new("path", MatchOp::Regex, "/api/.*")?;
@@ -47,6 +50,8 @@ pub struct Matcher {
     name: String,
     op: MatchOp,
     value: String,
+    /// `value` as a number, if the label holds numbers.
+    number: Option<f64>,
     regex: Option<Arc<Regex>>,
     /// The sorted values that match, in place of `regex`. See [`any_of`].
     alternatives: Option<Arc<[String]>>,
@@ -73,6 +78,7 @@ impl Matcher {
             name: name.to_owned(),
             op,
             value: value.to_owned(),
+            number: value.parse().ok().filter(|_| ["le", "quantile"].contains(&name)),
             regex,
             alternatives: None,
             regex_bytes,
@@ -101,9 +107,11 @@ impl Matcher {
 
     /// Returns `true` if the label value matches. Pass an empty string for a missing label.
     pub fn matches_value(&self, value: &str) -> bool {
+        let is_equal =
+            || value == self.value || self.number.is_some_and(|number| value.parse() == Ok(number));
         match self.op {
-            MatchOp::Equal => value == self.value,
-            MatchOp::NotEqual => value != self.value,
+            MatchOp::Equal => is_equal(),
+            MatchOp::NotEqual => !is_equal(),
             MatchOp::Regex => match &self.alternatives {
                 Some(all) => all.binary_search_by(|other| other.as_str().cmp(value)).is_ok(),
                 None => self.regex.as_ref().is_some_and(|regex| regex.is_match(value)),
@@ -123,13 +131,21 @@ impl Matcher {
 pub fn any_of(name: &str, values: BTreeSet<String>) -> Matcher {
     let value = Vec::from_iter(values.iter().map(|value| regex::escape(value))).join("|");
     let (op, alternatives) = (MatchOp::Regex, Some(values.into_iter().collect()));
-    Matcher { name: name.to_owned(), op, value, regex: None, alternatives, regex_bytes: 0 }
+    Matcher {
+        name: name.to_owned(),
+        op,
+        value,
+        number: None,
+        regex: None,
+        alternatives,
+        regex_bytes: 0,
+    }
 }
 
 /// Returns all values that satisfy `matcher`, in ascending order, if it lists them.
 pub fn listed_values(matcher: &Matcher) -> Option<&[String]> {
     match matcher.op {
-        MatchOp::Equal => Some(std::slice::from_ref(&matcher.value)),
+        MatchOp::Equal if matcher.number.is_none() => Some(std::slice::from_ref(&matcher.value)),
         _ => matcher.alternatives.as_deref(),
     }
 }
@@ -137,5 +153,27 @@ pub fn listed_values(matcher: &Matcher) -> Option<&[String]> {
 impl fmt::Debug for Matcher {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}{}{:?}", self.name, self.op.as_str(), self.value)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_bounds_and_quantiles_are_compared_as_numbers() {
+        for (name, wanted, found, is_equal) in [
+            ("le", "1", "1.0", true),
+            ("le", "1e+06", "1000000", true),
+            ("le", "+Inf", "+Inf", true),
+            ("le", "1", "10.0", false),
+            ("le", "0", "", false),
+            ("quantile", "1.0", "1", true),
+            ("version", "1.0", "1", false),
+        ] {
+            let matches = |op| Matcher::new(name, op, wanted).unwrap().matches_value(found);
+            let results = [MatchOp::Equal, MatchOp::NotEqual].map(matches);
+            assert_eq!(results, [is_equal, !is_equal], "{name}: {wanted} and {found}");
+        }
     }
 }
