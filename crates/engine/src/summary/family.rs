@@ -296,7 +296,11 @@ impl Summaries {
         // next call assigns a time to these values.
         let is_dirty = shared.is_dirty.swap(now.is_none(), SeqCst);
         let window = self.config.settings.window;
-        let has_changed = is_dirty | now.is_some_and(|now| series.window.expire(now, window));
+        // The last value of a slice must also stay for the whole window, or scrapes that are a
+        // window apart would miss it. The exporter that is imitated does not ensure that.
+        let lifetime =
+            if self.config.like_exporter { window } else { window.saturating_add(window / SLICES) };
+        let has_changed = is_dirty | now.is_some_and(|now| series.window.expire(now, lifetime));
         if is_dirty {
             let added = series.window.drain_from(&shared.sketch, now, window / SLICES);
             series.count = series.count.wrapping_add(added);

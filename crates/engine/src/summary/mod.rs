@@ -94,8 +94,8 @@ impl SummarySettings {
         /// Sets the quantiles to export, each from 0 to 1.
         quantiles(quantiles: &[f64]) => quantiles;
         /// Sets the length of the window, on the engine's clock. The window moves in steps of a
-        /// third of its length, so a value stays in the window for between two thirds of that
-        /// length and the full length, plus one engine interval.
+        /// third of its length, so a value stays in the window for at least that length, and
+        /// for at most a third more, plus one engine interval.
         window(window: Duration) => window;
     }
 }

@@ -42,11 +42,28 @@ fn no_value_is_lost_to_snapshots_and_the_window_empties() {
     let p90 = || engine.refresh().gauge_with("size", &[("quantile", "0.9")]).unwrap();
     // Allow an error of 0.4%, because quantiles are read from buckets.
     assert!((p90() - 9_000.0).abs() < 36.0, "{}", p90());
-    // The default window is 60 seconds.
-    clock.advance(Duration::from_secs(60));
+    // The default window is 60 seconds, and moves in steps of 20.
+    clock.advance(Duration::from_secs(80));
     engine.refresh();
     assert!(p90().is_nan());
     assert_eq!(engine.refresh().counter("size_count"), Ok(20_000));
+}
+
+#[test]
+fn scrapes_that_are_a_window_apart_miss_no_value() {
+    for slow_at in [0, 1, 19, 20, 39, 59] {
+        let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
+        let calls = registry.summary("call_seconds", "Calls.", SummarySettings::new()).unwrap();
+        let engine = manual_engine_with_clock(&registry, &clock);
+        let mut is_seen_in_phase = [false; 60];
+        for second in 0..180 {
+            calls.record(if second == slow_at { 9.0 } else { 0.01 });
+            clock.advance(Duration::from_secs(1));
+            let max = engine.refresh().gauge_with("call_seconds", &[("quantile", "1")]).unwrap();
+            is_seen_in_phase[second % 60] |= max == 9.0;
+        }
+        assert_eq!(is_seen_in_phase, [true; 60], "a slow call at {slow_at} s");
+    }
 }
 
 #[test]
