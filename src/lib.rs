@@ -33,7 +33,7 @@
 //! | Count work in progress | [`UpDownCounter`] |
 //! | Report a current value | [`IntGauge`], or [`Gauge`] for fractions |
 //! | Measure durations | [`Timing`] |
-//! | Measure sizes | [`Histogram`], or [`IntHistogram`] for exact buckets |
+//! | Measure sizes | [`Histogram`] |
 //! | Add labels to any of these | [`FamilyOf`] |
 //!
 //! Each of these can be a `static`, a field of a struct with `#[derive(Metrics)]`, or a value from

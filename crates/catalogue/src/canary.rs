@@ -6,7 +6,7 @@
 
 use crate::meaning::{Meaning, Role, Topic};
 use crate::served::{Hanging, Judges as _, Late, RequestSeries, Service, description};
-use tachometer_engine::{Counter, FamilyOf, Histogram, Unit, bundle};
+use tachometer_engine::{Buckets, Counter, FamilyOf, Histogram, Unit, bundle};
 
 bundle! {
     /// The requests that canaries make, as a client would.
@@ -17,7 +17,8 @@ bundle! {
         pub requests: FamilyOf<Counter, [String; 2]> = "requests_total", keys(["canary", "result"])
             => asks("Is the canary served?"), titled("Canary requests per second"), judges(service());
         /// Time that a canary waited for a request that was served, including its retries.
-        pub request_duration: FamilyOf<Histogram, [String; 1]> = "request_duration_seconds", unit(Unit::Nanoseconds), keys(["canary"])
+        pub request_duration: FamilyOf<Histogram, [String; 1]> = "request_duration_seconds", unit(Unit::Nanoseconds), keys(["canary"]),
+            buckets(Buckets::Compact)
             => asks("How long does the canary wait?"), titled("Canary latency");
     }
 }

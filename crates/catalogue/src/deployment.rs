@@ -17,7 +17,7 @@
 use crate::meaning::{Meaning, Role};
 use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
-use tachometer_engine::{Counter, FamilyOf, Gauge, Histogram, Unit, bundle};
+use tachometer_engine::{Buckets, Counter, FamilyOf, Gauge, Histogram, Unit, bundle};
 
 // After `=>`, methods of `declare::Series` set up each metric's dashboard panel and alerts.
 bundle! {
@@ -42,7 +42,8 @@ bundle! {
             => asks("Which deployment is failing?"), titled("Failed requests");
         /// Time from a request to its response.
         pub latency: FamilyOf<Histogram, [String; 1]> =
-            "latency_seconds", unit(Unit::Nanoseconds), keys(["deployment_id"])
+            "latency_seconds", unit(Unit::Nanoseconds), keys(["deployment_id"]),
+            buckets(Buckets::Compact)
             => asks("How long do requests take?"), titled("Request latency"), headline();
     }
     derived {

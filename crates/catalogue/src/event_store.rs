@@ -72,7 +72,8 @@ use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
 use tachometer_engine::limits::MAX_FAMILY_LIMIT;
 use tachometer_engine::{
-    Combine, Counter, FamilyOf, Gauge, Histogram, LabelEnum, Unit, UpDownCounter, bundle, labels,
+    Buckets, Combine, Counter, FamilyOf, Gauge, Histogram, LabelEnum, Unit, UpDownCounter, bundle,
+    labels,
 };
 
 labels! {
@@ -139,7 +140,8 @@ bundle! {
         pub events_ingested_by_type: FamilyOf<Counter, [String; 1]> = "events_ingested_by_type", keys(["event_type"])
             => asks("Which event types are ingested?"), titled("Ingestion by type");
         /// Time to ingest an event or a batch, from its arrival until it is durable.
-        pub ingestion_duration: Histogram = "ingestion_duration_seconds", unit(Unit::Nanoseconds)
+        pub ingestion_duration: Histogram = "ingestion_duration_seconds", unit(Unit::Nanoseconds),
+            buckets(Buckets::Compact)
             => asks("How long does it take to ingest an event?"), titled("Ingestion latency"), headline(),
                alert(Alert::when_beyond(
                        "HighIngestionLatency",
@@ -170,7 +172,8 @@ bundle! {
             => asks("How many queries of each type does the store receive?"), titled("Queries");
         /// Query duration, by query type.
         pub query_duration: FamilyOf<Histogram, [String; 1]> =
-            "query_duration_seconds", unit(Unit::Nanoseconds), keys(["query_type"])
+            "query_duration_seconds", unit(Unit::Nanoseconds), keys(["query_type"]),
+            buckets(Buckets::Compact)
             => asks("How long do queries take?"), titled("Query latency"), headline();
         /// Events returned by queries, by query type.
         pub query_results: FamilyOf<Counter, [String; 1]> = "query_results_total", keys(["query_type"])
@@ -234,7 +237,8 @@ bundle! {
                plots("increase(allsource_projection_errors_total[5m])", "{{projection}}");
         /// Time to project an event.
         pub projection_processing_duration: FamilyOf<Histogram, [String; 1]> =
-            "projection_processing_duration_seconds", unit(Unit::Nanoseconds), keys(["projection"])
+            "projection_processing_duration_seconds", unit(Unit::Nanoseconds), keys(["projection"]),
+            buckets(Buckets::Compact)
             => asks("Is a projection slow?"), titled("Projection time"), headline();
 
         "Schemas":
@@ -248,7 +252,7 @@ bundle! {
                shown_in(PanelUnit::PerSecond);
         /// Time to validate an event against its schema.
         pub schema_validation_duration: Histogram =
-            "schema_validation_duration_seconds", unit(Unit::Nanoseconds)
+            "schema_validation_duration_seconds", unit(Unit::Nanoseconds), buckets(Buckets::Compact)
             => asks("Is schema validation slow?"), titled("Schema validation time");
 
         "Replays":
@@ -281,7 +285,7 @@ bundle! {
             => asks("How fast are replays?"), titled("Replay progress"), headline();
         /// Duration of a replay.
         pub replay_duration: Histogram =
-            "replay_duration_seconds", unit(Unit::Nanoseconds)
+            "replay_duration_seconds", unit(Unit::Nanoseconds), buckets(Buckets::Compact)
             => asks("How long do replays take?"), titled("Replay duration");
 
         "Pipelines":
@@ -296,7 +300,8 @@ bundle! {
             => asks("How much do pipelines filter out?"), titled("Events filtered out");
         /// Time to process an event in a pipeline.
         pub pipeline_processing_duration: FamilyOf<Histogram, [String; 1]> =
-            "pipeline_processing_duration_seconds", unit(Unit::Nanoseconds), keys(["pipeline"])
+            "pipeline_processing_duration_seconds", unit(Unit::Nanoseconds), keys(["pipeline"]),
+            buckets(Buckets::Compact)
             => asks("Is a pipeline slow?"), titled("Pipeline time");
 
         "Snapshots":
@@ -306,7 +311,7 @@ bundle! {
                plots("increase(allsource_snapshots_created_total[$window])", ""), shown_in(PanelUnit::Number);
         /// Time to create a snapshot.
         pub snapshot_creation_duration: Histogram =
-            "snapshot_creation_duration_seconds", unit(Unit::Nanoseconds)
+            "snapshot_creation_duration_seconds", unit(Unit::Nanoseconds), buckets(Buckets::Compact)
             => asks("How long does it take to take a snapshot?"), titled("Snapshot duration");
         /// Stored snapshots.
         pub snapshots: Gauge = "snapshots_total"
@@ -318,7 +323,8 @@ bundle! {
             => asks("Is storage compacted?"), titled("Compactions"),
                plots("increase(allsource_compactions_total[$window])", ""), shown_in(PanelUnit::Number);
         /// Duration of a compaction.
-        pub compaction_duration: Histogram = "compaction_duration_seconds", unit(Unit::Nanoseconds)
+        pub compaction_duration: Histogram = "compaction_duration_seconds", unit(Unit::Nanoseconds),
+            buckets(Buckets::Compact)
             => asks("How long do compactions take?"), titled("Compaction duration");
         /// Files that compactions merged into others.
         pub compaction_files_merged: Counter = "compaction_files_merged"
@@ -364,7 +370,8 @@ bundle! {
                );
         /// Time from an HTTP request to its response, by method and route.
         pub http_request_duration: FamilyOf<Histogram, [String; 2]> =
-            "http_request_duration_seconds", unit(Unit::Nanoseconds), keys(["method", "endpoint"])
+            "http_request_duration_seconds", unit(Unit::Nanoseconds), keys(["method", "endpoint"]),
+            buckets(Buckets::Compact)
             => asks("How long do clients wait?"), titled("HTTP latency"), headline();
         /// HTTP requests in progress.
         pub http_requests_in_flight: UpDownCounter = "http_requests_in_flight"
@@ -390,7 +397,7 @@ bundle! {
                judges(routes::control_plane());
         /// Time from an HTTP request to the control plane's response, by method and route.
         pub http_request_duration: FamilyOf<Histogram, [String; 2]> = "control_plane_http_request_duration_seconds",
-            unit(Unit::Nanoseconds), keys(["method", "endpoint"])
+            unit(Unit::Nanoseconds), keys(["method", "endpoint"]), buckets(Buckets::Compact)
             => asks("How fast does the control plane respond?"), titled("Control plane latency"), headline();
 
         "Core nodes":

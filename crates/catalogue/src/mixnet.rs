@@ -13,7 +13,7 @@
 use crate::meaning::{Meaning, Role};
 use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit};
-use tachometer_engine::{Counter, Gauge, Histogram, Unit, bundle};
+use tachometer_engine::{Buckets, Counter, Gauge, Histogram, Unit, bundle};
 
 // After `=>`, methods of `declare::Series` set up each metric's dashboard panel and alerts.
 bundle! {
@@ -39,7 +39,8 @@ bundle! {
                    .action("Check the load of the mixnode and of the nodes downstream.")
                    .plotted_apart("Packet drop ratio", "Does the mixnet lose packets?", PanelUnit::Ratio));
         /// Time that a packet spends in the mixnet.
-        pub latency: Histogram = "latency_seconds", unit(Unit::Nanoseconds)
+        pub latency: Histogram = "latency_seconds", unit(Unit::Nanoseconds),
+            buckets(Buckets::Compact)
             => asks("How long does a packet spend in the mixnet?"), titled("Packet latency"), headline();
         /// Open connections.
         pub connections: Gauge = "connections"

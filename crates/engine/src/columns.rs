@@ -15,10 +15,11 @@ pub use crate::sums::{
     Filter, LabelSums, LabelTest, SelectorParser, SumOver, SumState, SumTracker,
 };
 pub use tachometer_kernel::histogram::{Cells, Extremes};
+pub use tachometer_kernel::histogram::{Piece, Split};
 pub use tachometer_kernel::prefetch;
 pub use tachometer_model::definition::{
     is_counter, is_cumulative, is_gauge, is_histogram, is_summary, precision_of, recorded_bounds,
-    shape_of,
+    shape_of, to_recorded_unit,
 };
 pub use tachometer_model::layout::{
     Changes, FamilyLayout, Identity, Layout, Position, SeriesIter, SeriesLayout, SeriesList,

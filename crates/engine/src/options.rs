@@ -12,6 +12,8 @@ pub(crate) struct Options {
     pub(crate) unit: Unit,
     pub(crate) precision: Option<Precision>,
     pub(crate) buckets: Buckets,
+    /// Whether a float histogram takes only integers, and so counts them in whole units.
+    pub(crate) is_whole: bool,
     /// The maximum number of series in a family.
     pub(crate) limit: Option<usize>,
     /// How long a series of a family may go without updates before it is removed.
@@ -25,6 +27,7 @@ impl Options {
         unit: Unit::None,
         precision: None,
         buckets: Buckets::Auto,
+        is_whole: false,
         limit: None,
         expire_after: None,
         encodings: &[],

@@ -27,14 +27,7 @@ pub(crate) fn latest_in_bucket(
     exemplars[start..count_up_to(index)]
         .iter()
         .max_by_key(|exemplar| (exemplar.unix_time.as_millis(), exemplar.value))
-        .map(|exemplar| within_bucket(exemplar, family, index))
-}
-
-/// Lowers the value of `exemplar` to the bound of the bucket that counts it, which is at `index`.
-/// OpenMetrics requires an exemplar to be within its bucket.
-#[inline]
-pub(crate) fn within_bucket(exemplar: &Exemplar, family: &FamilyLayout, index: usize) -> Exemplar {
-    Exemplar { value: family.limit_to_bucket(exemplar.value, index), ..*exemplar }
+        .copied()
 }
 
 /// Returns the trace ID and the span ID in hexadecimal.

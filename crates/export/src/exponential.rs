@@ -8,9 +8,7 @@
 //! exponential bucket is at least as wide as an HDR bucket.
 //!
 //! Counts are never split: each HDR bucket maps to the exponential bucket that contains its lowest
-//! value. A power of two therefore lands in the bucket that has it as its upper bound. The
-//! cumulative count at a bound also equals the count of a classic `le` bucket with that bound,
-//! because both include the whole HDR bucket that contains the bound.
+//! value. A power of two therefore lands in the bucket that has it as its upper bound.
 
 use once_cell::race::OnceBox;
 use tachometer_engine::columns::{Cells, HistogramExt as _, shape_of};

@@ -29,8 +29,8 @@ pub(crate) fn max_bucket_count(precision: Precision) -> usize {
 
 /// Returns the number of values in a delta of the histogram `definition`.
 pub(crate) fn count(delta: &BucketDelta, definition: &Definition) -> u64 {
-    // A float histogram's HDR buckets count the same values again, so add only the explicit ones.
-    let end = explicit_bucket_count(definition).unwrap_or(usize::MAX);
+    // A float histogram's HDR buckets count the same values again, as do the pieces of another.
+    let end = explicit_bucket_count(definition).unwrap_or(bucket_count_of(definition.precision));
     let counted = delta.buckets.iter().take_while(|bucket| (bucket.0 as usize) < end);
     counted.fold(0, |total, (_, count)| total.wrapping_add(*count))
 }

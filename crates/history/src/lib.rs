@@ -59,6 +59,7 @@ mod metrics;
 mod owner;
 mod panic_hook;
 #[cfg(feature = "promql")]
+mod pieces;
 mod promql;
 mod reading;
 #[cfg(feature = "promql")]

@@ -4,9 +4,10 @@
 
 use crate::encoding::plain::SmallDelta;
 use crate::float_histogram::{self, SplitBuckets};
+use crate::pieces::PieceReader;
 use std::ops::Range;
 use tachometer_engine::columns::{
-    BucketDelta, Parts, Sums, bucket_count_of, bucket_range, recorded_bounds,
+    BucketDelta, HistogramExt as _, Parts, Sums, bucket_count_of, bucket_range, recorded_bounds,
 };
 use tachometer_engine::{Definition, HistogramSnapshot, Kind, Precision, Unit};
 
@@ -169,11 +170,22 @@ impl HistogramTotal {
         from: &Definition,
         to: &Definition,
     ) -> HistogramSnapshot {
+        let bucket_count = bucket_count_of(from.precision);
         let Some(explicit_len) = float_histogram::explicit_bucket_count(to) else {
             let sums = Sums::Total(sum.recorded(from.unit, to.unit));
-            let buckets = &convert_buckets(self.populated().collect(), from, to);
+            let mut buckets = Vec::from_iter(self.populated());
+            let pieces =
+                buckets.split_off(buckets.partition_point(|bucket| bucket.0 < bucket_count));
+            let buckets = &convert_buckets(buckets, from, to);
             let (precision, unit) = (to.precision, to.unit);
-            return Parts { precision, unit, buckets, sums, extremes: None }.assemble();
+            let mut histogram = Parts { precision, unit, buckets, sums, extremes: None }.assemble();
+            if !pieces.is_empty() && (from.precision, from.unit) == (precision, unit) {
+                let reader = PieceReader::new(from);
+                histogram.add_pieces(
+                    pieces.into_iter().filter_map(|(index, count)| reader.read(index, count)),
+                );
+            }
+            return histogram;
         };
 
         // `to` is a float histogram. `counts` are its explicit buckets.
@@ -192,18 +204,20 @@ impl HistogramTotal {
             }
             None => {
                 // `from` is an integer histogram, so derive the explicit counts from its HDR
-                // buckets. As in a scrape, the count at an explicit bound includes the whole HDR
+                // buckets. The count at an explicit bound includes the whole HDR
                 // bucket that contains the bound.
                 let bounds = recorded_bounds(&Definition { unit: from.unit, ..to.clone() });
                 // Integer histograms have no negative values, so the buckets of negative bounds
                 // stay empty.
                 let negative_bounds =
                     to.buckets.bounds(to.unit).partition_point(|bound| *bound < 0.0);
-                for (bucket_index, count) in self.populated() {
+                let buckets =
+                    Vec::from_iter(self.populated().take_while(|bucket| bucket.0 < bucket_count));
+                for &(bucket_index, count) in &buckets {
                     let (low, _) = bucket_range(from.precision, bucket_index);
                     add(bounds.partition_point(|bound| *bound < low).max(negative_bounds), count);
                 }
-                self.populated().collect()
+                buckets
             }
         };
 

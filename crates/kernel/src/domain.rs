@@ -3,8 +3,9 @@
 //! Each thread records in its own [`Shard`]. The shards and the shared storage each reserve a range
 //! of address space, and *commit* it (make it writable) as series are added.
 
+use crate::buffer::buckets::Scheme;
 use crate::epoch::EpochCell;
-use crate::histogram::Shape;
+use crate::histogram::{Shape, Splits};
 use crate::limits::{MANY_HISTOGRAMS, MAX_HISTOGRAMS};
 use crate::ref_tables::RefTables;
 use crate::shard::{Shard, Shards};
@@ -14,7 +15,7 @@ use crate::storage::layout::SlotCounts;
 use crate::sync::{AtomicPtr, AtomicU64, AtomicUsize, Ordering, fence};
 use crossbeam_utils::CachePadded;
 use std::ptr::null_mut;
-use std::sync::atomic::{AtomicBool, AtomicU8};
+use std::sync::atomic::{AtomicBool, AtomicPtr as PlainAtomicPtr, AtomicU8};
 
 /// The initially committed size of a shard's pools, from which histogram buckets are allocated. If
 /// a pool runs out, the next snapshot grows it.
@@ -52,6 +53,9 @@ pub(crate) struct Domain {
     pub(crate) has_recorded: AtomicBool,
     /// The significant figures of each histogram. A slot keeps its precision when it is reused.
     figures: [AtomicU8; MAX_HISTOGRAMS],
+    /// The splits of each histogram, or null. A slot keeps them too, because the blocks that threads
+    /// have for it outlive a series.
+    splits: [PlainAtomicPtr<Splits>; MAX_HISTOGRAMS],
 }
 
 macro_rules! empty_domain {
@@ -68,6 +72,7 @@ macro_rules! empty_domain {
             commits_worst_case: AtomicBool::new(false),
             has_recorded: AtomicBool::new(false),
             figures: [const { AtomicU8::new(0) }; MAX_HISTOGRAMS],
+            splits: [const { PlainAtomicPtr::new(null_mut()) }; MAX_HISTOGRAMS],
         }
     };
 }
@@ -199,14 +204,25 @@ impl Domain {
         true
     }
 
-    /// Returns the bucket layout of a histogram whose slot is committed. A relaxed load suffices,
-    /// because publishing the slot to a handle also publishes its entry in `figures`.
-    pub(crate) fn shape(&self, slot: usize) -> Shape {
-        Shape::new(self.figures[slot].load(Ordering::Relaxed).max(1))
+    /// Returns the buckets of a histogram whose slot is committed. A relaxed load suffices, because
+    /// publishing the slot to a handle also publishes its entry in `figures`.
+    pub(crate) fn scheme(&self, slot: usize) -> Scheme {
+        let shape = Shape::new(self.figures[slot].load(Ordering::Relaxed).max(1));
+        Scheme { shape, splits: self.splits(slot) }
     }
 
-    pub(crate) fn set_figures(&self, slot: usize, figures: u8) {
+    #[inline]
+    pub(crate) fn splits(&self, slot: usize) -> Option<&'static Splits> {
+        // SAFETY: the pointer is null, or `set_scheme` has stored a `&'static Splits` with release
+        // ordering.
+        unsafe { self.splits[slot].load(Ordering::Acquire).as_ref() }
+    }
+
+    pub(crate) fn set_scheme(&self, slot: usize, figures: u8, splits: Option<&'static Splits>) {
         self.figures[slot].store(figures, Ordering::Relaxed);
+        if let Some(splits) = splits {
+            self.splits[slot].store(std::ptr::from_ref(splits).cast_mut(), Ordering::Release);
+        }
     }
 }
 

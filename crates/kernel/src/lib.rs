@@ -145,6 +145,7 @@ pub mod sync;
 pub mod table;
 #[cfg(all(test, any(target_os = "linux", windows), not(any(miri, tachometer_loom))))]
 mod tests;
+pub mod timeline;
 mod update;
 
 pub use domain::{Usage, count, has_recorded, shard_count, statistic};

@@ -9,11 +9,11 @@
 //! cause no page faults. The storage includes a *journal*, which queues histogram values, and a
 //! *pool*, from which histogram buckets are allocated.
 
-use crate::buffer::buckets::worst_case_bytes;
+use crate::buffer::buckets::{Scheme, worst_case_bytes};
 use crate::buffer::scalars;
 use crate::domain::{busy_pool_bytes, domain};
 use crate::floats;
-use crate::histogram::Shape;
+use crate::histogram::{Shape, Splits};
 use crate::limits::MANY_HISTOGRAMS;
 use crate::record::{list_ref_table, prepare_thread};
 use crate::shared::Shared;
@@ -52,6 +52,10 @@ pub struct SlotRange {
     pub len: usize,
 }
 
+/// What free slots must have in common to serve one request: their class, and the address of the
+/// [`Splits`] of a range's first slot, or zero.
+type Sort = (Class, usize);
+
 /// The reason that slots could not be allocated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AllocError {
@@ -74,11 +78,11 @@ pub struct Slots {
     used: SlotCounts,
     /// The maximum number of bytes that the buckets of all histograms together can need in a pool.
     worst_case_pool_bytes: usize,
-    /// The first slot of each free range, by class and length.
-    free: SortedList<(Class, usize), Vec<usize>>,
+    /// The first slot of each free range, by sort and length.
+    free: SortedList<(Sort, usize), Vec<usize>>,
     /// The arguments of the last call of [`Slots::repartition_free`], or `None` if a range has been
     /// freed since.
-    last_partition: Option<(Class, usize)>,
+    last_partition: Option<(Sort, usize)>,
     /// The callbacks that were passed to [`Slots::watch_histograms`].
     watchers: Vec<Weak<dyn Fn() + Send + Sync>>,
 }
@@ -100,18 +104,42 @@ impl Slots {
         self.allocate_unprepared(class, len).inspect(|range| self.prepare_for(*range))
     }
 
+    /// Like [`Slots::allocate`], for histograms whose counts at bounds are exact. The slots take the
+    /// elements of `splits` in turn, so `len` is a multiple of their number. All have these `figures`.
+    pub fn allocate_with_splits(
+        &mut self,
+        figures: u8,
+        splits: &'static [Splits],
+        len: usize,
+    ) -> Result<SlotRange, AllocError> {
+        assert!(splits.iter().all(|splits| splits.shape() == Shape::new(figures)));
+        assert!(len.is_multiple_of(splits.len()));
+        self.reuse_or_allocate(Class::Histogram(figures), splits, len)
+            .inspect(|range| self.prepare_for(*range))
+    }
+
     /// Like [`Slots::allocate`], but makes no memory of the calling thread resident.
     pub fn allocate_unprepared(
         &mut self,
         class: Class,
         len: usize,
     ) -> Result<SlotRange, AllocError> {
+        self.reuse_or_allocate(class, &[], len)
+    }
+
+    fn reuse_or_allocate(
+        &mut self,
+        class: Class,
+        splits: &'static [Splits],
+        len: usize,
+    ) -> Result<SlotRange, AllocError> {
         let shared = domain().create_shared().ok_or(AllocError::NoMemory)?;
-        match self.take_free(class, len) {
+        let sort = sort_of(class, splits.first());
+        match self.take_free(sort, len) {
             Some(range) => Ok(range),
-            None => self.allocate_new(shared, class, len).or_else(|full| {
-                self.repartition_free(class, len);
-                self.take_free(class, len).ok_or(full)
+            None => self.allocate_new(shared, class, splits, len).or_else(|full| {
+                self.repartition_free(sort, len);
+                self.take_free(sort, len).ok_or(full)
             }),
         }
     }
@@ -179,7 +207,7 @@ impl Slots {
         let range = if len <= room {
             self.allocate_unprepared(Class::Scalar, len).ok()?
         } else {
-            self.take_free(Class::Scalar, len)?
+            self.take_free(sort_of(Class::Scalar, None), len)?
         };
         classify(range, has_float);
         Some(range)
@@ -189,7 +217,7 @@ impl Slots {
     /// the buckets of float histograms, a few gauges would fault in every page of the gauges'
     /// columns.
     fn set_aside_single_scalars(&mut self) {
-        let singles = (Class::Scalar, 1);
+        let singles = (sort_of(Class::Scalar, None), 1);
         if self.used.scalars >= 8 * SLOTS_PER_PAGE
             && self.free.get_mut(&singles).is_none_or(|slots| slots.is_empty())
             && let Ok(SlotRange { slot, len, .. }) =
@@ -205,6 +233,7 @@ impl Slots {
         &mut self,
         shared: &Shared,
         class: Class,
+        splits: &'static [Splits],
         len: usize,
     ) -> Result<SlotRange, AllocError> {
         let plan = shared.arena.plan;
@@ -225,12 +254,15 @@ impl Slots {
                 // `DISCARD_SLOT`.
                 if used.histograms == 0 {
                     used.histograms = DISCARD_SLOT + 1;
-                    worst_case_pool_bytes = used.histograms * worst_case_bytes(Shape::new(1));
+                    worst_case_pool_bytes =
+                        used.histograms * worst_case_bytes(Shape::new(1).into());
                 }
                 let slot = used.histograms;
                 // The shared pools must have space for every bucket, so that no value is lost when
                 // no aggregator runs.
-                let added_bytes = len.saturating_mul(worst_case_bytes(Shape::new(figures)));
+                let most_splits = splits.iter().max_by_key(|splits| splits.len());
+                let largest = Scheme { shape: Shape::new(figures), splits: most_splits };
+                let added_bytes = len.saturating_mul(worst_case_bytes(largest));
                 worst_case_pool_bytes = worst_case_pool_bytes.saturating_add(added_bytes);
                 if len > plan.capacity.histograms - slot || worst_case_pool_bytes > plan.pool_bytes
                 {
@@ -240,14 +272,15 @@ impl Slots {
                     });
                 }
                 used.histograms += len;
-                for slot in slot..used.histograms {
-                    domain().set_figures(slot, figures);
-                }
                 slot
             }
         };
         if !domain().commit_slots(shared, used, worst_case_pool_bytes) {
             return Err(AllocError::NoMemory);
+        }
+        if let Class::Histogram(figures) = class {
+            let mut splits = splits.iter().cycle();
+            (slot..slot + len).for_each(|slot| domain().set_scheme(slot, figures, splits.next()));
         }
         self.used = used;
         self.worst_case_pool_bytes = worst_case_pool_bytes;
@@ -302,20 +335,20 @@ impl Slots {
         self.watchers.push(wake);
     }
 
-    fn take_free(&mut self, class: Class, len: usize) -> Option<SlotRange> {
-        let slot = self.free.get_mut(&(class, len))?.pop()?;
-        Some(SlotRange { class, slot, len })
+    fn take_free(&mut self, sort: Sort, len: usize) -> Option<SlotRange> {
+        let slot = self.free.get_mut(&(sort, len))?.pop()?;
+        Some(SlotRange { class: sort.0, slot, len })
     }
 
-    /// Joins the neighbouring free slots of a class and splits them into ranges of `len`, so that
+    /// Joins the neighbouring free slots of a sort and splits them into ranges of `len`, so that
     /// slots that were freed in ranges of other lengths can be reused.
-    fn repartition_free(&mut self, class: Class, len: usize) {
-        if self.last_partition.replace((class, len)) == Some((class, len)) {
+    fn repartition_free(&mut self, sort: Sort, len: usize) {
+        if self.last_partition.replace((sort, len)) == Some((sort, len)) {
             return;
         }
         // The first slot and the length of each free range.
         let mut free: Vec<(usize, usize)> = Vec::new();
-        for ((_, len), slots) in self.free.iter_mut().filter(|((other, _), _)| *other == class) {
+        for ((_, len), slots) in self.free.iter_mut().filter(|((other, _), _)| *other == sort) {
             free.extend(slots.drain(..).map(|slot| (slot, *len)));
         }
         free.sort_unstable();
@@ -328,7 +361,7 @@ impl Slots {
         for (mut slot, mut remaining) in free {
             while remaining > 0 {
                 let piece = remaining.min(len);
-                self.free.get_or_insert_with((class, piece), Vec::new).push(slot);
+                self.free.get_or_insert_with((sort, piece), Vec::new).push(slot);
                 slot += piece;
                 remaining -= piece;
             }
@@ -338,8 +371,14 @@ impl Slots {
     /// Makes a range available again, after a cut has reset its values.
     pub(crate) fn recycle(&mut self, range: SlotRange) {
         self.last_partition = None;
-        self.free.get_or_insert_with((range.class, range.len), Vec::new).push(range.slot);
+        let splits = if range.class == Class::Scalar { None } else { domain().splits(range.slot) };
+        let sort = sort_of(range.class, splits);
+        self.free.get_or_insert_with((sort, range.len), Vec::new).push(range.slot);
     }
+}
+
+fn sort_of(class: Class, splits: Option<&Splits>) -> Sort {
+    (class, splits.map_or(0, |splits| std::ptr::from_ref(splits).addr()))
 }
 
 /// Tells the cut how to read a range of counters that has just been allocated.

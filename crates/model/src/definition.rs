@@ -5,6 +5,7 @@
 //! (<https://prometheus.io/docs/concepts/data_model/>,
 //! <https://prometheus.io/docs/specs/om/open_metrics_spec/>).
 
+pub use crate::buckets::{Buckets, are_default_bounds};
 pub use crate::kind::{Kind, add_scalars, is_counter, is_cumulative, is_gauge, is_histogram};
 pub use crate::unit::{UNITS, Unit, time_unit};
 
@@ -12,10 +13,9 @@ use crate::error::Error;
 use crate::limits::{MAX_ADAPTER_BUCKETS, MAX_BUCKETS, MAX_HELP_BYTES};
 use crate::names::check_metric_name;
 use crate::unit::{NANOS_PER_SECOND, TIME_UNITS, unit_suffix};
+use std::borrow::Cow;
 use std::fmt;
 use tachometer_kernel::histogram::Shape;
-use tachometer_support::sorted_map::SortedMap;
-use tachometer_support::sync::ForkLock;
 
 /// The largest bound for which a float histogram's HDR buckets store billionths of its unit. With a
 /// larger bound they store whole units, because billionths would soon overflow 64 bits.
@@ -45,85 +45,21 @@ pub fn explicit_definition(name: &str, help: &str, bounds: &[f64]) -> Definition
     Definition { buckets, ..Definition::new(name, help, Kind::FloatHistogram, unit) }
 }
 
+/// Returns the definition that snapshots have for a metric that is registered as `definition`. That
+/// is a float histogram if its bounds are [explicit](Buckets::Explicit).
+pub fn as_exported(definition: &Definition) -> Cow<'_, Definition> {
+    let (Kind::Histogram, Buckets::Explicit(bounds)) = (definition.kind, definition.buckets) else {
+        return Cow::Borrowed(definition);
+    };
+    let is_whole = definition.unit.divisor() == 1;
+    let unit = if is_whole { Unit::None } else { hdr_unit(&definition.name, &[]) };
+    let (kind, buckets) = (Kind::FloatHistogram, Buckets::Fixed(bounds));
+    Cow::Owned(Definition { kind, unit, buckets, ..definition.clone() })
+}
+
 /// Returns `true` if `definition` holds the quantiles of a summary; see [`Kind::Summary`].
 pub fn is_summary(definition: &Definition) -> bool {
     definition.kind == Kind::Summary
-}
-
-/// The `le` bounds that a histogram exports, in the exported unit and in ascending order. `+Inf` is
-/// always added.
-///
-/// The histogram's internal buckets are finer (see [`Precision`]); the bounds only select what is
-/// exported. A bound that falls inside an internal bucket includes that whole bucket, so the
-/// effective bound can exceed the exported one by up to the histogram's precision (0.8 % at two
-/// figures).
-#[derive(Clone, Copy, Debug, PartialEq)]
-#[non_exhaustive]
-pub enum Buckets {
-    /// Bounds that depend on the unit: [`Buckets::LATENCY`] for nanoseconds, [`Buckets::SIZE`] for
-    /// bytes, [`Buckets::FRACTION`] for billionths, and [`Buckets::COUNT`] otherwise.
-    Auto,
-    /// The given bounds.
-    Fixed(&'static [f64]),
-}
-
-impl Buckets {
-    /// From 1 µs to 10 s, three per decade: 22 bounds.
-    pub const LATENCY: &'static [f64] = &[
-        1e-6, 2.5e-6, 5e-6, 1e-5, 2.5e-5, 5e-5, 1e-4, 2.5e-4, 5e-4, 1e-3, 2.5e-3, 5e-3, 1e-2,
-        2.5e-2, 5e-2, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0,
-    ];
-    /// From 5 ms to 10 s: the 11 default bounds of the crate `prometheus`.
-    pub const PROMETHEUS: &'static [f64] =
-        &[0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0];
-    /// From 64 B to 1 GiB, by factors of four: 13 bounds.
-    pub const SIZE: &'static [f64] = &[
-        64.0,
-        256.0,
-        1024.0,
-        4096.0,
-        16384.0,
-        65536.0,
-        262144.0,
-        1048576.0,
-        4194304.0,
-        16777216.0,
-        67108864.0,
-        268435456.0,
-        1073741824.0,
-    ];
-    /// From 1 to 100,000, three per decade: 16 bounds.
-    pub const COUNT: &'static [f64] =
-        &[1.0, 2.0, 5.0, 10.0, 20.0, 50.0, 100.0, 200.0, 500.0, 1e3, 2e3, 5e3, 1e4, 2e4, 5e4, 1e5];
-
-    /// From 0.001 to 100,000, three per decade: 25 bounds.
-    pub const FRACTION: &'static [f64] = &[
-        1e-3, 2e-3, 5e-3, 1e-2, 2e-2, 5e-2, 0.1, 0.2, 0.5, 1.0, 2.0, 5.0, 10.0, 20.0, 50.0, 100.0,
-        200.0, 500.0, 1e3, 2e3, 5e3, 1e4, 2e4, 5e4, 1e5,
-    ];
-
-    /// Returns [`Buckets::Fixed`] with a copy of `bounds`, for bounds that are computed at run
-    /// time.
-    ///
-    /// Each distinct list is stored once and never freed.
-    pub fn computed(bounds: &[f64]) -> Buckets {
-        static LISTS: ForkLock<SortedMap<Vec<u64>, &'static [f64]>> =
-            ForkLock::new(SortedMap::new());
-        let bits = bounds.iter().map(|bound| bound.to_bits()).collect();
-        let mut lists = LISTS.lock();
-        Buckets::Fixed(lists.get_or_insert_with(bits, || bounds.to_vec().leak()))
-    }
-
-    /// Returns the bounds for a histogram of `unit`.
-    pub fn bounds(self, unit: Unit) -> &'static [f64] {
-        match (self, unit) {
-            (Buckets::Fixed(bounds), _) => bounds,
-            (Buckets::Auto, Unit::Nanoseconds) => Self::LATENCY,
-            (Buckets::Auto, Unit::Bytes) => Self::SIZE,
-            (Buckets::Auto, Unit::Billionths) => Self::FRACTION,
-            (Buckets::Auto, _) => Self::COUNT,
-        }
-    }
 }
 
 /// The precision of a histogram in significant decimal figures, as in HdrHistogram.
@@ -209,14 +145,16 @@ impl fmt::Display for Definition {
 
 impl Definition {
     /// Whether the name is valid without the suffix of its unit. Only a histogram of nanoseconds
-    /// may omit the suffix (`_seconds`), and only if its name does not end in another unit.
+    /// may omit the suffix (`_seconds`), and only if its name does not end in another unit or its
+    /// bounds are explicit, as in a port that keeps its names.
     fn may_omit_unit_suffix(&self) -> bool {
         let suffix = unit_suffix(&self.name);
         let mut other_time_units =
             TIME_UNITS.iter().filter(|(_, nanos)| *nanos != NANOS_PER_SECOND);
+        let has_other_unit = ["ns", "nanos", "nanoseconds", "bytes", "ratio"].contains(&suffix)
+            || other_time_units.any(|(names, _)| names.contains(&suffix));
         (self.kind, self.unit) == (Kind::Histogram, Unit::Nanoseconds)
-            && !["ns", "nanos", "nanoseconds", "bytes", "ratio"].contains(&suffix)
-            && !other_time_units.any(|(names, _)| names.contains(&suffix))
+            && (!has_other_unit || matches!(self.buckets, Buckets::Explicit(_)))
     }
 }
 
@@ -327,13 +265,12 @@ pub fn recorded_bounds(definition: &Definition) -> Box<[u64]> {
 }
 
 /// Returns the largest recorded value that is at or below `bound`, which is in the exported unit.
-pub(crate) fn to_recorded_unit(bound: f64, unit: Unit) -> u64 {
-    let exact = bound * unit.divisor() as f64;
-    // Ignore floating-point error, so that 2.5 µs is 2500 ns. Round real fractions down.
-    let nearest = exact.round();
-    let is_whole = (nearest - exact).abs() <= 4.0 * f64::EPSILON * exact;
+pub fn to_recorded_unit(bound: f64, unit: Unit) -> u64 {
+    let divisor = unit.divisor() as f64;
+    // The product is rounded, so the nearest whole number is checked as it would be exported.
+    let nearest = (bound * divisor).round();
     // The cast saturates. Bounds are validated at registration.
-    (if is_whole { nearest } else { exact.floor() }) as u64
+    (nearest as u64).saturating_sub(u64::from(nearest / divisor > bound))
 }
 
 const HISTOGRAM_SUFFIXES: [&str; 3] = ["_bucket", "_count", "_sum"];
@@ -366,7 +303,8 @@ pub fn check_float_bounds(bounds: &[f64], name: &str, limit: usize) -> Result<()
 /// Checks the bounds of the histogram `name`.
 pub fn check_buckets(buckets: Buckets, name: &str) -> Result<(), Error> {
     match buckets {
-        Buckets::Auto => Ok(()),
+        Buckets::Auto | Buckets::Compact => Ok(()),
+        Buckets::Explicit(bounds) => check_float_bounds(bounds, name, MAX_BUCKETS),
         Buckets::Fixed(bounds) => check_bounds(bounds, name),
     }
 }

@@ -134,6 +134,14 @@ impl DurationScale {
     }
 }
 
+/// Returns the definition that snapshots have for a histogram with a pair of slots, once it has
+/// recorded a duration.
+pub fn with_durations(definition: &Definition) -> Definition {
+    let is_seconds = unit_suffix(&definition.name) == "seconds";
+    let unit = if is_seconds { Unit::Nanoseconds } else { Unit::Billionths };
+    Definition { unit, ..definition.clone() }
+}
+
 /// Returns the stated bounds of a histogram for which neither a unit nor the name says what it
 /// counts. Returns no bounds for any other metric.
 fn bounds_without_unit(definition: &Definition) -> &'static [f64] {

@@ -5,16 +5,18 @@ mod explicit;
 pub mod parts;
 mod scale;
 
+use explicit::Explicit;
 pub use explicit::ExplicitBuckets;
 
 use crate::bounds::ReceivedBounds;
 use crate::definition::{DefinitionExt as _, try_precision_of};
 use crate::durations::DurationScale;
+use crate::splits::splits_of;
 use crate::{Definition, Error, Kind, Precision, Unit};
 use parts::HistogramCells;
-use std::sync::{Arc, LazyLock};
+use std::sync::{Arc, LazyLock, OnceLock};
 use std::time::Duration;
-use tachometer_kernel::histogram::{Counts, Shape, SharedCounts};
+use tachometer_kernel::histogram::{Counts, Piece, Shape, SharedCounts};
 
 /// The distribution of all values that a series has recorded up to one moment.
 ///
@@ -39,14 +41,14 @@ pub struct HistogramSnapshot {
     received_bounds: Option<ReceivedBounds>,
     /// The HDR buckets. In a float histogram they can omit values.
     counts: SharedCounts,
-    explicit: Option<ExplicitBuckets>,
+    explicit: Explicit,
 }
 
 impl PartialEq for HistogramSnapshot {
     fn eq(&self, other: &Self) -> bool {
         (self.precision, self.unit) == (other.precision, other.unit)
             && self.counts == other.counts
-            && self.explicit == other.explicit
+            && self.explicit() == other.explicit()
     }
 }
 
@@ -61,12 +63,18 @@ impl HistogramSnapshot {
     /// Returns the exact bucket counts and the sum of a float histogram, or `None` for a histogram
     /// of integers.
     pub fn explicit(&self) -> Option<&ExplicitBuckets> {
-        self.explicit.as_ref()
+        match &self.explicit {
+            Explicit::Derived(bounds, cached) => {
+                let derive = || ExplicitBuckets::derive(bounds, &self.counts, self.unit);
+                Some(cached.get_or_init(|| Box::new(derive())))
+            }
+            other => other.stored(),
+        }
     }
 
     /// Returns the explicit buckets, but only if they hold values that the HDR buckets omit.
     fn explicit_if_hdr_incomplete(&self) -> Option<&ExplicitBuckets> {
-        self.explicit().filter(|explicit| explicit.count() != self.counts.count())
+        self.explicit.stored().filter(|explicit| explicit.count() != self.counts.count())
     }
 
     /// Whether the minimum and maximum are known, which requires that the HDR buckets hold all
@@ -87,7 +95,11 @@ impl HistogramSnapshot {
     /// Returns a copy with all values in its HDR buckets, for formats that have no other buckets.
     #[cfg(feature = "hdr-v2")]
     pub(crate) fn with_complete_counts(&self) -> HistogramSnapshot {
-        HistogramSnapshot { counts: self.complete_counts(), explicit: None, ..self.clone() }
+        HistogramSnapshot {
+            counts: self.complete_counts(),
+            explicit: Explicit::None,
+            ..self.clone()
+        }
     }
 
     /// Drops the buckets of a histogram that is about to be overwritten. Returns the allocation of
@@ -95,7 +107,10 @@ impl HistogramSnapshot {
     pub(crate) fn release_buckets(&mut self) -> Option<Arc<[u64]>> {
         static EMPTY: LazyLock<SharedCounts> = LazyLock::new(|| Counts::new(Shape::DEFAULT).into());
         self.counts = EMPTY.clone();
-        self.explicit.take().map(|explicit| explicit.cumulative)
+        match std::mem::replace(&mut self.explicit, Explicit::None) {
+            Explicit::Stored(explicit) => Some(explicit.cumulative),
+            _ => None,
+        }
     }
 
     /// Returns the precision of the histogram.
@@ -114,7 +129,7 @@ impl HistogramSnapshot {
 
     /// Returns the number of recorded values.
     pub fn count(&self) -> u64 {
-        self.explicit().map_or_else(|| self.counts.count(), ExplicitBuckets::count)
+        self.explicit.stored().map_or_else(|| self.counts.count(), ExplicitBuckets::count)
     }
 
     /// Returns `true` if nothing was recorded. An empty histogram has no minimum, maximum, mean or
@@ -132,13 +147,14 @@ impl HistogramSnapshot {
     /// The sum of a float histogram is rounded, and a negative sum is returned as zero; use
     /// [`HistogramSnapshot::sum_exported`] instead.
     pub fn sum(&self) -> u128 {
-        self.explicit()
+        self.explicit
+            .stored()
             .map_or_else(|| self.counts.sum(), |explicit| explicit.recorded_sum(self.unit))
     }
 
     /// Returns the sum in the exported unit, such as seconds for a histogram of nanoseconds.
     pub fn sum_exported(&self) -> f64 {
-        match self.explicit() {
+        match self.explicit.stored() {
             Some(explicit) => explicit.sum(),
             None => self.sum() as f64 / self.unit.divisor() as f64,
         }
@@ -146,7 +162,7 @@ impl HistogramSnapshot {
 
     /// Returns the mean value, in the recorded unit.
     pub fn mean(&self) -> Option<f64> {
-        let sum = match self.explicit() {
+        let sum = match self.explicit.stored() {
             Some(explicit) => explicit.sum() * self.unit.divisor() as f64,
             None => self.sum() as f64,
         };
@@ -244,14 +260,25 @@ pub trait HistogramExt {
     /// A histogram of the metric `definition` that shares `counts`.
     fn from_counts(definition: &Definition, counts: SharedCounts) -> Self;
 
+    /// Like [`HistogramExt::from_counts`], for `counts` that hold all values of a series. If the
+    /// metric is a float histogram, its exact counts are derived from them when they are first read.
+    fn from_all_counts(definition: &Definition, counts: SharedCounts) -> Self;
+
+    /// Adds `pieces` of the HDR buckets, which were stored apart from them.
+    fn add_pieces(&mut self, pieces: impl Iterator<Item = Piece>);
+
+    /// Whether this is a float histogram. Unlike [`HistogramSnapshot::explicit`], this computes
+    /// nothing.
+    fn has_explicit(&self) -> bool;
+
     /// The storage of the HDR buckets and their totals, which clones of the histogram share.
     fn counts(&self) -> &SharedCounts;
 
     /// An empty histogram of the metric `definition`.
     fn empty_of(definition: &Definition) -> Self;
 
-    /// Returns, for each bound, the number of values in the bucket that contains the bound and in
-    /// all lower buckets. `bounds` are ascending and in the recorded unit.
+    /// Returns the number of values up to each of `bounds`, which are ascending and in the recorded
+    /// unit; see [`Counts::cumulative`].
     fn cumulative(&self, bounds: &[u64]) -> Arc<[u64]>;
 
     /// Creates a float histogram without HDR buckets. `cumulative` has one count for each bound of
@@ -315,7 +342,14 @@ impl HistogramExt for HistogramSnapshot {
     fn new(precision: Precision, unit: Unit, counts: impl Into<SharedCounts>) -> Self {
         let scale = DurationScale::NANOSECONDS;
         let counts = counts.into();
-        HistogramSnapshot { precision, unit, scale, received_bounds: None, counts, explicit: None }
+        HistogramSnapshot {
+            precision,
+            unit,
+            scale,
+            received_bounds: None,
+            counts,
+            explicit: Explicit::None,
+        }
     }
 
     fn from_counts(definition: &Definition, counts: SharedCounts) -> Self {
@@ -323,6 +357,23 @@ impl HistogramExt for HistogramSnapshot {
         let mut histogram = Self::new(definition.precision, definition.unit, counts);
         histogram.set_time_unit(&definition.name);
         histogram
+    }
+
+    fn from_all_counts(definition: &Definition, counts: SharedCounts) -> Self {
+        let mut histogram = Self::from_counts(definition, counts);
+        if definition.kind == Kind::FloatHistogram {
+            histogram.explicit = Explicit::Derived(definition.bounds(), OnceLock::new());
+        }
+        histogram
+    }
+
+    fn add_pieces(&mut self, pieces: impl Iterator<Item = Piece>) {
+        pieces.for_each(|piece| self.counts.make_mut().add_piece(piece));
+    }
+
+    #[inline]
+    fn has_explicit(&self) -> bool {
+        !matches!(self.explicit, Explicit::None)
     }
 
     fn counts(&self) -> &SharedCounts {
@@ -363,7 +414,7 @@ impl HistogramExt for HistogramSnapshot {
         sum: f64,
     ) -> Self {
         let explicit = ExplicitBuckets::new(definition.bounds().into(), cumulative, count, sum);
-        HistogramSnapshot { explicit: Some(explicit), ..self }
+        HistogramSnapshot { explicit: Explicit::Stored(explicit), ..self }
     }
 
     fn with_received_explicit(
@@ -374,7 +425,7 @@ impl HistogramExt for HistogramSnapshot {
         sum: f64,
     ) -> Self {
         let explicit = ExplicitBuckets::new(bounds.into(), cumulative, count, sum);
-        HistogramSnapshot { explicit: Some(explicit), ..self }
+        HistogramSnapshot { explicit: Explicit::Stored(explicit), ..self }
     }
 
     #[inline]
@@ -383,7 +434,7 @@ impl HistogramExt for HistogramSnapshot {
     }
 
     fn hdr_only(&self) -> HistogramSnapshot {
-        HistogramSnapshot { counts: self.counts.clone(), explicit: None, ..*self }
+        HistogramSnapshot { counts: self.counts.clone(), explicit: Explicit::None, ..*self }
     }
 
     #[inline]
@@ -406,14 +457,17 @@ impl HistogramExt for HistogramSnapshot {
     }
 
     fn to_billionths(&self, definition: &Definition) -> Option<HistogramSnapshot> {
-        let mut converted = self.scaled_to(definition.unit)?;
+        let mut converted = self.scaled_to(definition.unit, || splits_of(definition).first())?;
         // Histograms with different units of time can be neither merged nor subtracted.
         converted.set_time_unit(&definition.name);
         Some(converted)
     }
 
     fn to_billionths_of(&self, later: &HistogramSnapshot) -> Option<HistogramSnapshot> {
-        Some(HistogramSnapshot { scale: later.scale, ..self.scaled_to(later.unit)? })
+        Some(HistogramSnapshot {
+            scale: later.scale,
+            ..self.scaled_to(later.unit, || later.counts.parts().0.splits())?
+        })
     }
 }
 

@@ -221,7 +221,7 @@ impl FamilyLayout {
     pub fn bucket_of(&self, value: u64) -> usize {
         match self.to_float(value) {
             Some(value) => self.definition.bounds().partition_point(|bound| *bound < value),
-            None => self.bounds.partition_point(|bound| *bound < self.counted_as(value)),
+            None => self.bounds.partition_point(|bound| *bound < value),
         }
     }
 
@@ -231,24 +231,8 @@ impl FamilyLayout {
     pub fn is_above_bucket(&self, value: u64, index: usize) -> bool {
         match self.to_float(value) {
             Some(value) => self.definition.bounds().get(index).is_some_and(|bound| *bound < value),
-            None => self.bounds.get(index).is_some_and(|bound| *bound < self.counted_as(value)),
+            None => self.bounds.get(index).is_some_and(|bound| *bound < value),
         }
-    }
-
-    /// Returns `value`, or the bound of the exported bucket at `index` if that is less. That bucket
-    /// must count the value, so the change is within the histogram's precision.
-    #[inline]
-    pub fn limit_to_bucket(&self, value: u64, index: usize) -> u64 {
-        let is_exact = self.definition.kind == Kind::FloatHistogram;
-        self.bounds.get(index).filter(|_| !is_exact).map_or(value, |bound| value.min(*bound))
-    }
-
-    /// Returns the lowest value of the HDR bucket of `value`. An exported bucket counts the whole
-    /// HDR bucket that contains its bound.
-    #[inline]
-    fn counted_as(&self, value: u64) -> u64 {
-        let octave = self.definition.precision.shape().octave(value);
-        value >> octave << octave
     }
 
     /// Converts a float histogram's `value` to the exported unit. Its bounds must be compared in

@@ -8,6 +8,7 @@
 #![warn(missing_docs)]
 
 pub mod bounds;
+mod buckets;
 pub mod definition;
 pub mod durations;
 pub mod error;
@@ -21,6 +22,7 @@ pub mod logging;
 mod moment;
 pub mod names;
 pub mod snapshot;
+pub mod splits;
 mod unit;
 
 pub use definition::{Buckets, Definition, Precision};

@@ -7,11 +7,13 @@
 
 use crate::{RACE, models, mutation_tests};
 use loom_tests::Kind::Histogram;
-use loom_tests::Start::{Shardless, Warm};
+use loom_tests::Start::{self, Shardless, Warm};
 use loom_tests::{
     BUCKETS, JOURNAL, ONE_BLOCK, Process, Series, Thread, assert_reachable, finish, update,
 };
+use std::sync::LazyLock;
 use std::time::Duration;
+use tachometer_kernel::histogram::{Shape, Splits};
 use tachometer_kernel::model::Settings;
 use tachometer_kernel::record::{TracedValue, Update, apply, record_all};
 use tachometer_kernel::{Statistic, statistic};
@@ -126,6 +128,33 @@ fn kept_blocks() {
     assert_eq!(assert_prefix(&process, series, &VALUES), VALUES.len(), "lost");
 }
 
+/// The bound 4 splits the bucket of 4 and 5. Each cut, even one that reads a block while the thread
+/// writes it, must have the count at that bound for a prefix of the values.
+fn split_bucket(start: Start, cut: fn(&mut Process) -> tachometer_kernel::cut::Cut) {
+    const VALUES: [Weighted; 3] = [(5, 100), (4, 100), (5, 1)];
+    static SPLITS: LazyLock<[Splits; 1]> =
+        LazyLock::new(|| [Splits::new(Shape::new(1), [4].into())]);
+    // The side counts of the split take 16 bytes.
+    let settings = Settings { pool: ONE_BLOCK + 16, shared_pool: 2 * ONE_BLOCK, ..BUCKETS };
+    let (mut process, []) = Process::new(settings, []);
+    let slot = process.slots.allocate_with_splits(1, &*SPLITS, 1).unwrap().slot;
+    let series = Series { kind: Histogram, slot: slot as u32 };
+    let mut thread = Thread::new(&mut process, start);
+    thread.run(|| record(series, VALUES[0]));
+    let thread = thread.spawn(move || VALUES[1..].iter().for_each(|&value| record(series, value)));
+    let counts = |process: &Process| {
+        let counts = process.cutter.counts(slot).unwrap();
+        (counts.cumulative(&[4]).next().unwrap(), counts.count())
+    };
+    cut(&mut process);
+    // The loads of a cut that does not wait are not ordered, so it can miss the second value alone.
+    let found = counts(&process);
+    assert!([(0, 100), (100, 200), (100, 201), (0, 101)].contains(&found), "not exact: {found:?}");
+    finish(thread);
+    process.cut();
+    assert_eq!(counts(&process), (100, 201), "not exact");
+}
+
 /// A cut contains all of a batch or none of it, even if the batch is larger than the journal.
 fn batch() {
     let (mut process, [series]) = Process::new(JOURNAL, [Histogram]);
@@ -192,6 +221,9 @@ models! {
     enlarging_a_journal_loses_nothing: 2, enlarged_journal();
     a_full_pool_overflows_to_the_shared_buffer: 1, full_pool();
     kept_blocks_are_reused: 2, kept_blocks();
+    split_buckets_are_exact: 2, split_bucket(Warm, Process::cut);
+    split_buckets_are_exact_in_an_incomplete_cut: 2, split_bucket(Warm, Process::cut_without_waiting);
+    split_buckets_are_exact_in_the_shared_buffer: 1, split_bucket(Shardless, Process::cut);
     a_batch_is_atomic: 2, batch();
     shardless_writers_share_a_block: 1, shared_block();
     exemplars_are_atomic: 2, exemplars(Process::cut);
@@ -207,4 +239,5 @@ mutation_tests! {
         JournalTail, RACE, 2, polled(&[(4, 2), (5, 2)], false);
     fails_if_returning_an_enlarged_journal_is_relaxed: FreeBuffer, RACE, 2, enlarged_journal();
     fails_if_publishing_a_block_is_relaxed: BlockPublish, "not a prefix", 1, shared_block();
+    fails_if_a_drained_split_bucket_stays_open: CloseSplit, "not exact", 2, split_bucket(Warm, Process::cut);
 }

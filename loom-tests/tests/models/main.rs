@@ -25,6 +25,7 @@ mod ring;
 mod running;
 mod shards;
 mod slowest;
+mod timeline;
 mod totals;
 
 // The paths by which the consensus crate's files import their stand-ins.

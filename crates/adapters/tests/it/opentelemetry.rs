@@ -422,7 +422,8 @@ fn bucket_boundaries_are_converted_to_the_exported_unit() {
     assert_eq!(bounds_of("size", "KiBy", &[1.0, 4.0]), [1_024.0, 4_096.0]);
     assert_eq!(bounds_of("score", "", &[-5.0, 0.5, f64::INFINITY]), [0.5]);
     // Invalid bounds are replaced by the default, and the registry's setting takes precedence.
-    assert_eq!(bounds_of("unsorted", "s", &[2.0, 1.0]), tachometer::Buckets::LATENCY);
+    let default = tachometer::Buckets::Auto.bounds(tachometer::Unit::Nanoseconds);
+    assert_eq!(bounds_of("unsorted", "s", &[2.0, 1.0]), default);
     assert_eq!(bounds_of("forced", "", &[1.0]), [7.0]);
     let rows = meter.u64_histogram("rows").with_boundaries(vec![1e6]).build();
     for n in 0..3 {

@@ -6,7 +6,7 @@ use crate::{increase_5m_query, quantile_query};
 use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
 use tachometer_engine::{
-    Combine, Counter, EnumFamily, FamilyOf, Gauge, Histogram, Timing, Unit, bundle,
+    Buckets, Combine, Counter, EnumFamily, FamilyOf, Gauge, Histogram, Timing, Unit, bundle,
 };
 use tachometer_support::late::STALE_AGE;
 
@@ -46,13 +46,15 @@ bundle! {
                    .action("Check that this node reaches its peers, and that over two thirds of the voting power is running.")),
                plots("1 / (rate(hotstuff_blocks_committed_total[$window]) > 0)", "");
         /// Time from entering a view to sending the proposal.
-        pub block_proposal_duration: Histogram = "block_proposal_duration_seconds", unit(Unit::Nanoseconds)
+        pub block_proposal_duration: Histogram = "block_proposal_duration_seconds", unit(Unit::Nanoseconds),
+            buckets(Buckets::Compact)
             => asks("How long does the leader take to propose a block?"), titled("Proposal duration");
         /// Time from a block's insertion to its commit.
-        pub block_commit_duration: Timing = "block_commit_duration_seconds", unit(Unit::Nanoseconds)
+        pub block_commit_duration: Timing = "block_commit_duration_seconds", unit(Unit::Nanoseconds),
+            buckets(Buckets::Compact)
             => asks("How long does a block wait until it is committed?"), titled("Block commit latency"), headline();
         /// Transactions in each committed block.
-        pub block_transactions: Histogram = "block_transactions"
+        pub block_transactions: Histogram = "block_transactions", buckets(Buckets::Compact)
             => asks("How full are blocks?"), titled("Transactions per block");
         /// Height of the last committed block.
         pub committed_height: Gauge = "committed_height"
@@ -97,7 +99,8 @@ bundle! {
                    .plotted_apart("Failed views, 5-minute average", "Do views fail too often?", PanelUnit::PerSecond)),
                plots("rate(hotstuff_view_changes_total[$window])", "{{reason}}");
         /// Time from the first of consecutive view failures to the next proposal.
-        pub view_change_duration: Histogram = "view_change_duration_seconds", unit(Unit::Nanoseconds)
+        pub view_change_duration: Histogram = "view_change_duration_seconds", unit(Unit::Nanoseconds),
+            buckets(Buckets::Compact)
             => asks("How long does consensus stall when a view fails?"), titled("View change duration");
         /// Views that timed out.
         pub liveness_timeouts: Counter = "liveness_timeouts_total"
@@ -138,7 +141,8 @@ bundle! {
                    .action("Tell the validator's operator.")),
                plots("sum without (phase) (rate(hotstuff_votes_received_total[$window]))", "{{validator}}");
         /// Time to verify and count a vote.
-        pub vote_processing_duration: Histogram = "vote_processing_duration_seconds", unit(Unit::Nanoseconds)
+        pub vote_processing_duration: Histogram = "vote_processing_duration_seconds", unit(Unit::Nanoseconds),
+            buckets(Buckets::Compact)
             => asks("Are votes verified fast enough?"), titled("Vote processing time");
 
         "Violations":

@@ -5,7 +5,7 @@ use super::{ConsensusMetrics, ParticipationMetrics, limit_by, silence};
 use crate::quantile_query;
 use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit};
-use tachometer_engine::{Counter, EnumFamily, FamilyOf, Gauge, Histogram, Unit, bundle};
+use tachometer_engine::{Buckets, Counter, EnumFamily, FamilyOf, Gauge, Histogram, Unit, bundle};
 
 // After `=>`, methods of `declare::Series` set up each metric's dashboard panel and alerts. `plots`
 // takes a PromQL query and a legend, which may be empty.
@@ -40,7 +40,8 @@ bundle! {
             => asks("Are messages lost?"), titled("Messages lost");
         /// Time to process a received message, by kind.
         pub message_processing_duration: EnumFamily<Histogram, Message> =
-            "message_processing_duration_seconds", unit(Unit::Nanoseconds)
+            "message_processing_duration_seconds", unit(Unit::Nanoseconds),
+            buckets(Buckets::Compact)
             => asks("Does message processing delay consensus?"), titled("Message processing time");
         /// Messages waiting to be processed or sent.
         pub message_queue_length: Gauge = "message_queue_length"
@@ -82,7 +83,8 @@ bundle! {
                plots("rate(hotstuff_peer_disconnections_total[$window])", "{{reason}}");
         /// Time from sending a message to a peer until its response.
         pub peer_latency: FamilyOf<Histogram, [String; 1]> =
-            "peer_latency_seconds", unit(Unit::Nanoseconds), keys(["peer"])
+            "peer_latency_seconds", unit(Unit::Nanoseconds), keys(["peer"]),
+            buckets(Buckets::Compact)
             => asks("Which peer is slow?"), titled("Peer latency"), headline(),
                alert(Alert::when_beyond(
                        "HotStuffPeerLatencyHigh",

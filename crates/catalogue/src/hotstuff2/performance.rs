@@ -5,7 +5,7 @@ use super::network::NetworkMetrics;
 use super::storage::StorageMetrics;
 use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit};
-use tachometer_engine::{Counter, Histogram, Unit, bundle};
+use tachometer_engine::{Buckets, Counter, Histogram, Unit, bundle};
 
 // `beside` lists the other bundles whose metrics the expressions below use. If the bundles are
 // given another prefix, the names of those metrics in the expressions get that prefix too.
@@ -19,13 +19,16 @@ bundle! {
         "Latency":
         /// Time from a transaction's arrival at this replica to its block's commit.
         pub transaction_confirmation_duration: Histogram =
-            "transaction_confirmation_duration_seconds", unit(Unit::Nanoseconds)
+            "transaction_confirmation_duration_seconds", unit(Unit::Nanoseconds),
+            buckets(Buckets::Compact)
             => asks("How long does a client wait for its transaction?"), titled("Transaction confirmation"), headline();
         /// Time from a block's proposal until it is final.
-        pub block_finalization_duration: Histogram = "block_finalization_duration_seconds", unit(Unit::Nanoseconds)
+        pub block_finalization_duration: Histogram = "block_finalization_duration_seconds", unit(Unit::Nanoseconds),
+            buckets(Buckets::Compact)
             => asks("How long does it take to finalize a block?"), titled("Block finalization");
         /// Time from a client's submission to the response.
-        pub end_to_end_duration: Histogram = "end_to_end_duration_seconds", unit(Unit::Nanoseconds)
+        pub end_to_end_duration: Histogram = "end_to_end_duration_seconds", unit(Unit::Nanoseconds),
+            buckets(Buckets::Compact)
             => asks("What is the end-to-end latency for clients?"), titled("End-to-end latency");
 
         "Throughput":

@@ -3,7 +3,7 @@
 use super::labels::Validity;
 use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit};
-use tachometer_engine::{Counter, EnumFamily, Gauge, Histogram, Unit, bundle};
+use tachometer_engine::{Buckets, Counter, EnumFamily, Gauge, Histogram, Unit, bundle};
 
 // After `=>`, methods of `declare::Series` set up each metric's dashboard panel and alerts. `plots`
 // takes a PromQL query and a legend, which may be empty.
@@ -16,7 +16,8 @@ bundle! {
         pub state_transitions: Counter = "state_transitions_total"
             => asks("Is the state advancing?"), titled("State transitions");
         /// Time to apply a block to the state.
-        pub state_transition_duration: Histogram = "state_transition_duration_seconds", unit(Unit::Nanoseconds)
+        pub state_transition_duration: Histogram = "state_transition_duration_seconds", unit(Unit::Nanoseconds),
+            buckets(Buckets::Compact)
             => asks("Is the state machine slow?"), titled("State transition time");
         /// Transactions validated, by result.
         pub transaction_validations: EnumFamily<Counter, Validity> = "transaction_validations_total"
@@ -35,7 +36,8 @@ bundle! {
                    .plotted_apart("Transactions rejected", "What fraction of transactions is rejected?", PanelUnit::Ratio));
         /// Time to validate a transaction.
         pub transaction_validation_duration: Histogram =
-            "transaction_validation_duration_seconds", unit(Unit::Nanoseconds)
+            "transaction_validation_duration_seconds", unit(Unit::Nanoseconds),
+            buckets(Buckets::Compact)
             => asks("Is transaction validation slow?"), titled("Transaction validation time");
 
         "Queries":
@@ -43,7 +45,8 @@ bundle! {
         pub state_queries: Counter = "state_queries_total"
             => asks("How often is the state queried?"), titled("State queries");
         /// Duration of a state query.
-        pub state_query_duration: Histogram = "state_query_duration_seconds", unit(Unit::Nanoseconds)
+        pub state_query_duration: Histogram = "state_query_duration_seconds", unit(Unit::Nanoseconds),
+            buckets(Buckets::Compact)
             => asks("Are queries slow?"), titled("State query latency");
 
         "Snapshots":
@@ -52,7 +55,8 @@ bundle! {
             => asks("Are snapshots taken?"), titled("State snapshots"),
                plots("increase(hotstuff_state_snapshots_total[$window])", ""), shown_in(PanelUnit::Number);
         /// Time to take a snapshot of the state.
-        pub state_snapshot_duration: Histogram = "state_snapshot_duration_seconds", unit(Unit::Nanoseconds)
+        pub state_snapshot_duration: Histogram = "state_snapshot_duration_seconds", unit(Unit::Nanoseconds),
+            buckets(Buckets::Compact)
             => asks("How long does a snapshot take?"), titled("Snapshot duration");
 
         "Size":

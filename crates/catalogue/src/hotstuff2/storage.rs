@@ -4,7 +4,7 @@ use super::labels::{CacheResult, KeyType, Outcome, StorageOperation};
 use crate::increase_5m_query;
 use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
-use tachometer_engine::{Counter, EnumFamily, Gauge, Histogram, Unit, bundle};
+use tachometer_engine::{Buckets, Counter, EnumFamily, Gauge, Histogram, Unit, bundle};
 
 // After `=>`, methods of `declare::Series` set up each metric's dashboard panel and alerts. `plots`
 // takes a PromQL query and a legend, which may be empty.
@@ -18,17 +18,19 @@ bundle! {
             => asks("How many reads and writes are there, and do they fail?"), titled("Storage operations"), headline();
         /// Time to read a key.
         pub storage_read_duration: EnumFamily<Histogram, KeyType> =
-            "storage_read_duration_seconds", unit(Unit::Nanoseconds)
+            "storage_read_duration_seconds", unit(Unit::Nanoseconds), buckets(Buckets::Compact)
             => asks("Are reads slow?"), titled("Storage reads");
         /// Time to write a key.
         pub storage_write_duration: EnumFamily<Histogram, KeyType> =
-            "storage_write_duration_seconds", unit(Unit::Nanoseconds)
+            "storage_write_duration_seconds", unit(Unit::Nanoseconds), buckets(Buckets::Compact)
             => asks("Are writes slow?"), titled("Storage writes"), headline();
         /// Time to write a batch of operations durably.
-        pub storage_batch_duration: Histogram = "storage_batch_duration_seconds", unit(Unit::Nanoseconds)
+        pub storage_batch_duration: Histogram = "storage_batch_duration_seconds", unit(Unit::Nanoseconds),
+            buckets(Buckets::Compact)
             => asks("Is the disk slow?"), titled("Batch write");
         /// Operations in each batch.
-        pub storage_batch_operations: Histogram = "storage_batch_operations"
+        pub storage_batch_operations: Histogram = "storage_batch_operations",
+            buckets(Buckets::Compact)
             => asks("How well are writes batched?"), titled("Operations per batch");
         /// Failed storage operations of any kind.
         pub storage_errors: Counter = "storage_errors_total"

@@ -23,7 +23,7 @@ use crate::served::{Judges as _, node_labels};
 use std::time::Duration;
 use tachometer_engine::Combine::{Max, Min, Omit, Sum};
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
-use tachometer_engine::{Counter, EnumFamily, FamilyOf, Gauge, Histogram, Unit, bundle};
+use tachometer_engine::{Buckets, Counter, EnumFamily, FamilyOf, Gauge, Histogram, Unit, bundle};
 
 const YES_NO: &[(f64, &str)] = &[(0.0, "no"), (1.0, "yes")];
 const FAILURE_CAUSES: &[(f64, &str)] =
@@ -184,7 +184,8 @@ bundle! {
                step(super::clients::LATE_REQUESTS, super::clients::late_requests()), judges(super::clients::service());
         /// Time that the application took to serve a request, or to redirect one after 50 ms or more. Also the
         /// time until a client cancelled one, from 1 ms.
-        pub request_duration: FamilyOf<Histogram, [String; 1]> = "request_duration_seconds", unit(Unit::Nanoseconds), keys(["operation"])
+        pub request_duration: FamilyOf<Histogram, [String; 1]> = "request_duration_seconds", unit(Unit::Nanoseconds), keys(["operation"]),
+            buckets(Buckets::Compact)
             => asks("How long do clients wait?"), titled("Request latency");
         /// Requests that have been in progress for over 3 s.
         pub requests_overdue: FamilyOf<Gauge, [String; 1]> = "requests_overdue", keys(["operation"])
@@ -208,7 +209,8 @@ bundle! {
                    .description("For 10 s, over a tenth of this leader's linearizable reads have failed or have not ended.")
                    .action("Check the other alerts of this group for a stuck or failed node, and the timeouts of its clients."));
         /// Time of a linearizable read, from its arrival until it may be served or has failed.
-        pub read_duration: FamilyOf<Histogram, [String; 1]> = "read_duration_seconds", unit(Unit::Nanoseconds), keys(["result"])
+        pub read_duration: FamilyOf<Histogram, [String; 1]> = "read_duration_seconds", unit(Unit::Nanoseconds), keys(["result"]),
+            buckets(Buckets::Compact)
             => asks("How long does a linearizable read take?"), titled("Read latency"),
                alert(Alert::when_beyond(
                        "RaftReadsSlow",

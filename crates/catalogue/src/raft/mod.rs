@@ -363,7 +363,8 @@ bundle! {
             => asks("How often does this node start an election, and does it win?"), titled("Elections"),
                plots("round(increase(raft_elections_total[$window]))", ""), shown_in(PanelUnit::Number);
         /// Time from becoming a candidate to the end of the election.
-        pub election_duration: Histogram = "election_duration_seconds", unit(Unit::Nanoseconds)
+        pub election_duration: Histogram = "election_duration_seconds", unit(Unit::Nanoseconds),
+            buckets(Buckets::Compact)
             => asks("How long do elections take?"), titled("Election duration");
         /// Votes that this node received in its last election, its own included.
         pub votes_received: Gauge = "votes_received"
@@ -383,7 +384,8 @@ bundle! {
 
         "Commits":
         /// Time from proposal to commit, measured at the leader.
-        pub commit_latency: Histogram = "commit_latency_seconds", unit(Unit::Nanoseconds)
+        pub commit_latency: Histogram = "commit_latency_seconds", unit(Unit::Nanoseconds),
+            buckets(Buckets::Compact)
             => asks("How long does a write wait until it is committed?"), titled("Commit latency"), ranks(), headline(),
                // The 15 s window is shorter than the 30 s hold, so a single delay, such as an
                // election, leaves the window before the alert can fire. The one-minute quantile is
@@ -405,7 +407,8 @@ bundle! {
         pub proposals: EnumFamily<Counter, Outcome> = "proposals_total"
             => asks("Do writes succeed, and how many are there?"), titled("Writes per second"), headline();
         /// Time to apply a batch of entries to the state machine.
-        pub apply_duration: Histogram = "apply_duration_seconds", unit(Unit::Nanoseconds)
+        pub apply_duration: Histogram = "apply_duration_seconds", unit(Unit::Nanoseconds),
+            buckets(Buckets::Compact)
             => asks("Is the state machine slow?"), titled("Apply duration");
 
         "Snapshots":
@@ -415,14 +418,15 @@ bundle! {
                plots("round(increase(raft_snapshots_created_total[$window]))", ""), shown_in(PanelUnit::Number);
         /// Time to take a snapshot.
         pub snapshot_create_duration: Histogram =
-            "snapshot_create_duration_seconds", unit(Unit::Nanoseconds)
+            "snapshot_create_duration_seconds", unit(Unit::Nanoseconds), buckets(Buckets::Compact)
             => asks("How long does creating a snapshot take?"), titled("Snapshot duration");
         /// Size of the snapshots taken.
-        pub snapshot_size: Histogram = "snapshot_size_bytes", unit(Unit::Bytes)
+        pub snapshot_size: Histogram = "snapshot_size_bytes", unit(Unit::Bytes),
+            buckets(Buckets::Compact)
             => asks("How large are snapshots?"), titled("Snapshot size");
         /// Time to install a snapshot from the leader.
         pub snapshot_apply_duration: Histogram =
-            "snapshot_apply_duration_seconds", unit(Unit::Nanoseconds)
+            "snapshot_apply_duration_seconds", unit(Unit::Nanoseconds), buckets(Buckets::Compact)
             => asks("How long does it take to install a snapshot?"), titled("Snapshot install time");
         /// Snapshots sent and received, by result.
         pub snapshot_transfers: EnumFamily<Counter, (Direction, Outcome)> =
@@ -458,7 +462,8 @@ bundle! {
                    .action("Check that the peer is running and reachable.")),
                plots("raft:rpc_errors:ratio1m", "");
         /// Duration of RPCs to peers, from request to response.
-        pub rpc_duration: EnumFamily<Histogram, Rpc> = "rpc_duration_seconds", unit(Unit::Nanoseconds)
+        pub rpc_duration: EnumFamily<Histogram, Rpc> = "rpc_duration_seconds", unit(Unit::Nanoseconds),
+            buckets(Buckets::Compact)
             => asks("How fast do peers respond?"), titled("RPC latency"), headline();
         /// Failed RPCs to peers, by reason.
         pub rpc_errors: FamilyOf<Counter, [String; 3]> = "rpc_errors_total", keys(["rpc", "peer", "error"])
@@ -490,7 +495,8 @@ bundle! {
             => asks("Is the log purged?"), titled("Log purges"),
                plots("round(increase(raft_log_compactions_total[$window]))", ""), shown_in(PanelUnit::Number);
         /// Time to append a batch of entries to the log durably.
-        pub log_append_duration: Histogram = "log_append_duration_seconds", unit(Unit::Nanoseconds)
+        pub log_append_duration: Histogram = "log_append_duration_seconds", unit(Unit::Nanoseconds),
+            buckets(Buckets::Compact)
             => asks("Is the disk slow?"), titled("Log append");
 
         "Quorum":

@@ -2,7 +2,9 @@
 
 use super::WriteStage;
 use tachometer_engine::declare::Alert;
-use tachometer_engine::{Combine, Counter, EnumFamily, FamilyOf, Gauge, Timing, Unit, bundle};
+use tachometer_engine::{
+    Buckets, Combine, Counter, EnumFamily, FamilyOf, Gauge, Timing, Unit, bundle,
+};
 
 // After `=>`, methods of `declare::Series` set up each metric's dashboard panel and alerts.
 bundle! {
@@ -12,7 +14,8 @@ bundle! {
         "Writes":
         /// Time of a successful write on the leader, with one value for each command. It begins at
         /// the command's arrival if the application reports that, and otherwise at its proposal.
-        pub write_duration: Timing = "write_duration_seconds", unit(Unit::Nanoseconds)
+        pub write_duration: Timing = "write_duration_seconds", unit(Unit::Nanoseconds),
+            buckets(Buckets::Compact)
             => asks("How long does a write take, and which were the slowest?"), titled("Write latency"), headline();
         /// Time that writes spent in each stage. The stages add up to the sum of the write latency.
         pub write_stages: EnumFamily<Counter, WriteStage> = "write_stage_seconds_total", unit(Unit::Nanoseconds)

@@ -253,7 +253,7 @@ impl WriteRecorder {
         for (outlet, counter) in self.counters.iter().zip(&stages) {
             outlet.connect(counter);
         }
-        let durations = nanoseconds_of(&operations.write_duration).expect("it has no buckets");
+        let durations = nanoseconds_of(&operations.write_duration);
         self.durations.connect(durations);
         self.dropped_timings.connect(&condition.dropped_timings);
         sampling.connect(Kind::Write, durations, &stages);

@@ -8,19 +8,22 @@
 
 use super::sources::{Source, Sources, ValueIndex};
 use super::{float_histogram, paired};
-use crate::{HistogramSnapshot, Precision, Unit};
+use crate::logging::{Level, log_message};
+use crate::{Definition, HistogramSnapshot, Precision, Unit};
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_kernel::cut::Cutter;
 use tachometer_kernel::histogram::{Extremes, SharedCounts};
 use tachometer_kernel::prefetch;
-use tachometer_model::definition::is_histogram;
+use tachometer_model::definition::{DefinitionExt as _, are_default_bounds, is_histogram};
 use tachometer_model::external::{StoreIndex, StoreReader, VersionedHistogram};
 use tachometer_model::layout::{FamilyLayout, Layout, SeriesLayout, ValueSource};
 use tachometer_model::snapshot::bucket_delta::BucketDeltas;
 use tachometer_model::snapshot::columns::{Columns, HistogramRow, SpareRows};
 use tachometer_model::snapshot::histogram::HistogramExt as _;
+use tachometer_support::sorted_map::SortedMap;
+use tachometer_support::sync::ForkLock;
 
 /// The version of a row that has not been read yet.
 const UNREAD: u64 = u64::MAX;
@@ -206,9 +209,12 @@ fn read_changed(
             // Skip an HDR histogram whose counts are the ones that the row already has.
             None => counts
                 .filter(|counts| !counts.is_clone_of(last.counts()))
-                .map(|counts| HistogramSnapshot::from_counts(definition, counts.clone())),
+                .map(|counts| HistogramSnapshot::from_all_counts(definition, counts.clone())),
         };
 
+        if family.bounds.last().is_some_and(|last| extremes.max > *last) {
+            warn_if_beyond_default_bounds(definition);
+        }
         if let (Some(increases), Some(next)) = (&mut increases, &next) {
             increases.push(index, next, last);
         }
@@ -219,6 +225,23 @@ fn read_changed(
         let time = exemplar_time(columns, index, now);
         let exemplars = cutter.exemplars(hdr_slot, time, |value| family.bucket_of(value));
         columns.set(index, HistogramRow { histogram, version, extremes, exemplars });
+    }
+}
+
+/// Logs a warning, once for each metric, if a histogram that has a value beyond its last bound has
+/// the default bounds. Whoever chooses bounds expects such values.
+#[cold]
+fn warn_if_beyond_default_bounds(definition: &Definition) {
+    static WARNED: ForkLock<SortedMap<String, ()>> = ForkLock::new(SortedMap::new());
+    let Definition { name, .. } = definition;
+    let bounds = definition.bounds();
+    if are_default_bounds(bounds) && WARNED.lock().insert(name.clone(), ()).is_none() {
+        let message = format!(
+            "the histogram {name:?} has a value above its last bound, {}, so `histogram_quantile` \
+             over its buckets cannot be greater than that; give it buckets that reach further",
+            bounds[bounds.len() - 1]
+        );
+        log_message(Level::Warn, message);
     }
 }
 

@@ -60,6 +60,8 @@ pub struct Leaf {
     pub(crate) kind: Kind,
     /// Whether its series are [`Timing`](crate::Timing)s, whose kind depends on their buckets.
     pub(crate) is_timing: bool,
+    /// Whether the series are `IntHistogram`s.
+    pub(crate) is_whole: bool,
     /// Whether it also exports the gauges `NAME_min` and `NAME_max`.
     pub(crate) has_peaks: bool,
     pub(crate) dynamic_labels: Option<DynamicLabels>,
@@ -105,6 +107,7 @@ impl Leaf {
         Leaf {
             kind: F::KIND,
             is_timing: false,
+            is_whole: false,
             has_peaks: false,
             dynamic_labels: None,
             labels: F::labels,

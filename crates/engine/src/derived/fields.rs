@@ -31,11 +31,11 @@ metric_field!([] UpDownCounter);
 metric_field!([] Gauge);
 metric_field!([] IntGauge);
 metric_field!([] Histogram);
-metric_field!([] IntHistogram);
+metric_field!([] IntHistogram, is_whole: true);
 metric_field!([] FloatCounter);
 metric_field!([] FloatHistogram);
 metric_field!([] Timing, is_timing: true);
 metric_field!([S: LabelEnum] StateSet<S>);
 metric_field!([M: Metric, L: EnumLabels] EnumFamily<M, L>);
 metric_field!([M: Element, L: Labels] FamilyOf<M, L>,
-    is_timing: M::IS_TIMING, dynamic_labels: Some(DynamicLabels::of::<L>()));
+    is_timing: M::IS_TIMING, is_whole: M::IS_WHOLE, dynamic_labels: Some(DynamicLabels::of::<L>()));

@@ -5,7 +5,6 @@ use super::text::Text;
 use crate::declaration::{Bundle, Series};
 use crate::logging::{Level, log_message};
 use crate::options::Options;
-use crate::record::timing::timing_kind;
 use crate::registry::configure::configured_family_limit;
 use crate::registry::early::EarlyMetric;
 use crate::registry::giving_way::GivesWay;
@@ -149,7 +148,11 @@ impl Entry {
 
     /// Returns the kind of the series, and sets the unit that a `Timing` records in.
     fn kind(&self, options: &mut Options) -> Kind {
-        if self.leaf.is_timing { timing_kind(options) } else { self.leaf.kind }
+        options.is_whole = self.leaf.is_whole;
+        if self.leaf.is_timing {
+            options.set_timing();
+        }
+        self.leaf.kind
     }
 
     fn builder<'a>(&self, registry: &'a Registry) -> MetricBuilder<'a> {
@@ -332,10 +335,11 @@ fn declare(owner: &'static Struct, prefix: &Text, section: &str, is_used: bool) 
                 let entry = Entry::new(field, leaf, owner, prefix);
                 let mut options =
                     if is_used { entry.settings().1 } else { entry.constant_options() };
-                let kind = entry.kind(&mut options);
-                if leaf.is_timing && kind == Kind::FloatHistogram {
+                let mut kind = entry.kind(&mut options);
+                if let Buckets::Explicit(bounds) = options.buckets {
                     // The panel shows seconds even if the name has no suffix.
-                    options.unit = Unit::Seconds;
+                    (kind, options.unit) = (Kind::FloatHistogram, Unit::Seconds);
+                    options.buckets = Buckets::Fixed(bounds);
                 }
                 let declared = Series::recorded(without_prefix(&entry.name), field.help)
                     .in_section(section)

@@ -220,8 +220,8 @@ mod tests {
     fn handles_are_small() {
         let sizes = (size_of::<Counter>(), size_of::<Histogram>());
         if cfg!(target_pointer_width = "64") {
-            // A route takes 4 bytes and `Metadata` takes 20. A histogram adds 16 for its `Buckets`.
-            assert_eq!(sizes, (24, 40));
+            // A route takes 4 bytes and `Metadata` takes 20. A histogram adds 24 for its `Buckets`.
+            assert_eq!(sizes, (24, 48));
         } else {
             assert!(sizes.0 <= 24 && sizes.1 <= 40, "{sizes:?}");
         }

@@ -391,16 +391,10 @@ macro_rules! timing_methods {
         /// [`Histogram::record_all`](crate::Histogram::record_all).
         #[inline]
         pub fn record_all($($by)? self, durations: &[Duration]) {
-            let target = self.shared_target();
-            match target.storage() {
-                Storage::Exact(buckets) => target.update_each(durations, |duration| {
-                    Observation::of_duration(buckets, *duration, 1)
-                }),
-                _ => target.update_each(durations, |duration| {
-                    let value = u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX);
-                    move |slot| Update::Record { slot, value, n: 1 }
-                }),
-            }
+            self.shared_target().update_each(durations, |duration| {
+                let value = u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX);
+                move |slot| Update::Record { slot, value, n: 1 }
+            });
         }
 
         /// Records a duration with an exemplar; see

@@ -74,8 +74,7 @@ pub(crate) fn sum(place: Place, storage: Storage) -> f64 {
 /// Returns the sum of the durations in a [`Timing`](crate::Timing).
 #[inline]
 pub(crate) fn total_duration(place: Place, storage: Storage) -> Duration {
-    let per_second = if let Storage::Hdr(_) = storage { 1e9 } else { 1.0 };
-    Duration::try_from_secs_f64(sum(place, storage) / per_second).unwrap_or(Duration::MAX)
+    Duration::try_from_secs_f64(sum(place, storage) / 1e9).unwrap_or(Duration::MAX)
 }
 
 /// Returns each exact bound of a histogram, and infinity, with its cumulative count.

@@ -1,10 +1,8 @@
 //! Times operations stage by stage, and keeps the slowest operations. The lock-free table that
 //! keeps them is in [`tachometer_kernel::slowest`].
 
-use super::handle::RawHandle;
 use super::outlet::HistogramOutlet;
-use super::target::{IfMissing, Record, Target};
-use super::timing::{TimingStorage, nanoseconds_of};
+use super::target::{IfMissing, Target};
 use crate::limits::MAX_STAGES;
 use crate::registry::SlotGuard;
 use crate::registry::slowest::SlowestTable;
@@ -94,14 +92,10 @@ impl<S: LabelEnum> Stages<S> {
         let Some((slot, guard)) = series else {
             return invalid("the total was rejected; call its `register` to see why".to_owned());
         };
-        let histogram = nanoseconds_of(&total).map(Histogram::raw);
         // Only the `static` handle of a histogram has no guard.
         let (name, registry) = match &guard {
             Some(guard) => (guard.definition().name.clone(), guard.registry().unwrap_or_default()),
-            None => (
-                histogram.map(RawHandle::name).unwrap_or_default(),
-                Registry::global().inner.clone(),
-            ),
+            None => (total.0.raw().name(), Registry::global().inner.clone()),
         };
         let count = S::VALUES.len();
         if stages.raw().unit() != Unit::Nanoseconds {
@@ -144,10 +138,7 @@ impl<S: LabelEnum> Stages<S> {
                 durations.for_each(|(stage, nanos)| group.add(family.at(*stage), *nanos));
             }
         }
-        match &self.total.0 {
-            TimingStorage::Nanoseconds(histogram) => group.record(histogram, sum),
-            TimingStorage::Exact(_) => self.total.target().record_nanos(sum, 1),
-        }
+        group.record(&self.total.0, sum);
         drop(group);
         self.offer(id, timer.start, sum, nanos);
         Duration::from_nanos(sum)

@@ -1,4 +1,4 @@
-//! `Timing`: a histogram of durations, with or without exact bounds.
+//! `Timing`: a histogram of durations.
 
 use super::methods::prelude::*;
 use super::target::Change;
@@ -6,14 +6,14 @@ use super::timer::TimerTarget;
 use crate::options::Options;
 use crate::registry::SlotGuard;
 use crate::registry::allocation::Place;
-use crate::{Buckets, Error, FloatHistogram, Histogram, Kind, MetricBuilder, Unit};
+use crate::{Buckets, Error, Histogram, MetricBuilder, Unit};
 use tachometer_model::durations::DurationScale;
 
 /// A histogram that takes only durations, and is exported in seconds.
 ///
-/// Without buckets, it is a [`Histogram`] of nanoseconds, and its name must end in `_seconds`. With
-/// buckets, which are in seconds, it is a [`FloatHistogram`]: the count at each bound is exact, and
-/// recording costs more.
+/// It is a [`Histogram`] of nanoseconds. Its buckets, if it has any, are in seconds and are
+/// [explicit](Buckets::Explicit), so every format exports them. They add nothing to the cost of
+/// recording. Without buckets, its name must not end in a unit other than `_seconds`.
 ///
 /// ```
 /// use std::time::Duration;
@@ -29,25 +29,16 @@ use tachometer_model::durations::DurationScale;
 /// # }
 /// ```
 #[derive(Clone, Debug)]
-pub struct Timing(pub(crate) TimingStorage);
+pub struct Timing(pub(crate) Histogram);
 
-/// The explicit tag takes one instruction to test.
-#[derive(Clone, Debug)]
-#[repr(u8)]
-pub(crate) enum TimingStorage {
-    Nanoseconds(Histogram),
-    Exact(FloatHistogram),
-}
-
-/// Returns the kind of a [`Timing`] with these `options`, and sets the unit that it records in.
-pub(crate) fn timing_kind(options: &mut Options) -> Kind {
-    if options.buckets == Buckets::Auto {
-        options.unit = Unit::Nanoseconds;
-        return Kind::Histogram;
+impl Options {
+    /// Makes these the options of a [`Timing`].
+    pub(crate) fn set_timing(&mut self) {
+        self.unit = Unit::Nanoseconds;
+        if let Buckets::Fixed(bounds) = self.buckets {
+            self.buckets = Buckets::Explicit(bounds);
+        }
     }
-    // `Unit::Seconds` would require the name to end in `_seconds`.
-    options.unit = Unit::None;
-    Kind::FloatHistogram
 }
 
 impl MetricBuilder<'_> {
@@ -55,29 +46,29 @@ impl MetricBuilder<'_> {
     ///
     /// # Errors
     /// Returns the errors of [`MetricBuilder::histogram`], or an error if the metric has no buckets
-    /// and its name does not end in `_seconds`.
+    /// and its name ends in a unit other than `_seconds`.
     #[inline]
     pub fn timing(mut self) -> Result<Timing, Error> {
-        Ok(Timing(match timing_kind(&mut self.options) {
-            Kind::Histogram => TimingStorage::Nanoseconds(self.histogram()?),
-            _ => TimingStorage::Exact(self.declared_float_histogram()?),
-        }))
+        self.options.set_timing();
+        self.histogram().map(Timing)
     }
 }
 
 impl Timing {
     /// Creates a handle for use in a `static`; see [`Histogram::new`].
     pub const fn new(name: &'static str, help: &'static str) -> Self {
-        Timing(TimingStorage::Nanoseconds(Histogram::new(name, help).unit(Unit::Nanoseconds)))
+        Timing(Histogram::new(name, help).unit(Unit::Nanoseconds))
     }
 
-    /// Like [`Timing::new`], with exact counts at the upper `bounds`, which are in seconds.
+    /// Like [`Timing::new`], with the upper `bounds`, which are in seconds.
     pub const fn with_buckets(
         name: &'static str,
         help: &'static str,
         bounds: &'static [f64],
     ) -> Self {
-        Timing(TimingStorage::Exact(FloatHistogram::new(name, help, bounds)))
+        Timing(
+            Histogram::new(name, help).unit(Unit::Nanoseconds).buckets(Buckets::Explicit(bounds)),
+        )
     }
 
     /// Registers a `static` handle immediately.
@@ -86,119 +77,68 @@ impl Timing {
     /// See [`MetricBuilder::timing`].
     #[inline]
     pub fn register(&self) -> Result<(), Error> {
-        match &self.0 {
-            TimingStorage::Nanoseconds(histogram) => histogram.register(),
-            TimingStorage::Exact(histogram) => histogram.register(),
-        }
+        self.0.register()
     }
 
     #[inline(always)]
-    pub(super) fn target(&self) -> TimingRef<'_> {
-        match &self.0 {
-            TimingStorage::Nanoseconds(histogram) => TimingRef::Nanoseconds(histogram),
-            TimingStorage::Exact(histogram) => TimingRef::Exact(histogram),
-        }
+    pub(super) fn target(&self) -> &Timing {
+        self
     }
 
     #[inline(always)]
-    fn shared_target(&self) -> TimingRef<'_> {
-        self.target()
+    fn shared_target(&self) -> &Timing {
+        self
     }
 
     timing_methods!([&] &Self, use<>);
 }
 
-/// Returns the histogram of nanoseconds that `timing` records in, or `None` if it has buckets.
+/// Returns the histogram of nanoseconds that `timing` records in.
 #[inline]
-pub fn nanoseconds_of(timing: &Timing) -> Option<&Histogram> {
-    match &timing.0 {
-        TimingStorage::Nanoseconds(histogram) => Some(histogram),
-        TimingStorage::Exact(_) => None,
-    }
+pub fn nanoseconds_of(timing: &Timing) -> &Histogram {
+    &timing.0
 }
 
-/// The series of a [`Timing`].
-#[derive(Clone, Copy)]
-pub(super) enum TimingRef<'a> {
-    Nanoseconds(&'a Histogram),
-    Exact(&'a FloatHistogram),
-}
-
-impl Record for TimingRef<'_> {
+impl Record for &Timing {
     #[inline(always)]
     fn update(self, change: impl Change) {
-        match self {
-            TimingRef::Nanoseconds(histogram) => histogram.update(change),
-            TimingRef::Exact(histogram) => histogram.target().update(change),
-        }
+        self.0.update(change);
     }
 
     #[inline(always)]
     fn storage(&self) -> Storage {
-        match self {
-            TimingRef::Nanoseconds(_) => Storage::Hdr(DurationScale::NANOSECONDS),
-            TimingRef::Exact(histogram) => histogram.target().storage(),
-        }
-    }
-
-    #[inline(always)]
-    fn record_duration(self, duration: Duration, n: u64) {
-        /// Not always inlined, so that it need not take registers from the other case.
-        #[inline]
-        fn record_exactly(histogram: &FloatHistogram, duration: Duration, n: u64) {
-            histogram.target().record_duration(duration, n);
-        }
-        match self {
-            TimingRef::Nanoseconds(histogram) => {
-                histogram.record_n(DurationScale::NANOSECONDS.value(duration), n);
-            }
-            TimingRef::Exact(histogram) => record_exactly(histogram, duration, n),
-        }
+        Storage::Hdr(DurationScale::NANOSECONDS)
     }
 
     #[inline(always)]
     fn record_nanos(self, nanos: u64, n: u64) {
-        /// Out of line, so that it takes no registers from the other case.
-        #[inline(never)]
-        fn record_exactly(histogram: &FloatHistogram, nanos: u64, n: u64) {
-            histogram.target().record_nanos(nanos, n);
-        }
-        match self {
-            TimingRef::Nanoseconds(histogram) => histogram.record_n(nanos, n),
-            TimingRef::Exact(histogram) => record_exactly(histogram, nanos, n),
-        }
+        self.0.record_n(nanos, n);
     }
 }
 
-impl Target for TimingRef<'_> {
+impl Target for &Timing {
     #[inline(always)]
     fn with_series<T>(
         self,
         if_missing: IfMissing,
         f: impl FnOnce(Place, Option<&SlotGuard>) -> T,
     ) -> Option<T> {
-        match self {
-            TimingRef::Nanoseconds(histogram) => histogram.with_series(if_missing, f),
-            TimingRef::Exact(histogram) => histogram.target().with_series(if_missing, f),
-        }
+        self.0.with_series(if_missing, f)
     }
 
     fn unregister(self) {
-        match self {
-            TimingRef::Nanoseconds(histogram) => histogram.unregister(),
-            TimingRef::Exact(histogram) => histogram.unregister(),
-        }
+        self.0.unregister();
     }
 }
 
 impl TimerTarget for &Timing {
     #[inline(always)]
     fn recorder(&self) -> impl Record {
-        self.target()
+        *self
     }
 
     #[inline(always)]
     fn sampling_slot(&self) -> u32 {
-        self.target().sampling_slot()
+        self.0.as_ref().slot
     }
 }

@@ -7,6 +7,7 @@ use tachometer_kernel::retire_with_keeper;
 use tachometer_kernel::slots::{AllocError, Class, SlotRange, Slots};
 use tachometer_model::definition::DefinitionExt as _;
 use tachometer_model::durations::DurationScale;
+use tachometer_model::splits::splits_of;
 use tachometer_model::{Definition, Kind, Precision};
 
 /// Stands in for the HDR slot of a series that has none, either because the series is not a float
@@ -71,10 +72,12 @@ impl Allocation {
         // All series of a state set share one slot, which holds the index of the active state.
         let len =
             if definition.kind == Kind::StateSet { 1 } else { series_count * width_of(definition) };
-        let range = if is_float(definition.kind) {
-            slots.allocate_float(len)
-        } else {
-            slots.allocate(class_of(definition), len)
+        let range = match class_of(definition) {
+            Class::Histogram(figures) => {
+                slots.allocate_with_splits(figures, splits_of(definition), len)
+            }
+            Class::Scalar if is_float(definition.kind) => slots.allocate_float(len),
+            Class::Scalar => slots.allocate(Class::Scalar, len),
         }?;
         if definition.kind != Kind::FloatHistogram {
             return Ok(Allocation { range, hdr_slot: NO_HDR_SLOT });

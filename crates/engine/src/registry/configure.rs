@@ -5,6 +5,7 @@ use super::{Registry, Tables};
 use crate::logging::{Level, log_message};
 use crate::{Buckets, Error, Kind, Precision};
 use tachometer_kernel::locks;
+use tachometer_model::definition::as_exported;
 
 impl Registry {
     /// Applies settings to the whole registry, including its views.
@@ -107,5 +108,6 @@ fn float_buckets(tables: &Tables, name: &str) -> Option<Buckets> {
     if metric.is_imported || tables.is_placeholder(metric) {
         return None;
     }
-    (metric.definition.kind == Kind::FloatHistogram).then_some(metric.definition.buckets)
+    let exported = as_exported(&metric.definition);
+    (exported.kind == Kind::FloatHistogram).then_some(exported.buckets)
 }

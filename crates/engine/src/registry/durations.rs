@@ -6,10 +6,10 @@
 
 use super::RegistryInner;
 use super::scan::{CHUNK_LEN, Cursor, Progress};
+use crate::Definition;
 use crate::logging::{Level, log_message};
-use crate::{Definition, Unit};
 use std::sync::Arc;
-use tachometer_model::durations::second_of_pair;
+use tachometer_model::durations::{second_of_pair, with_durations};
 use tachometer_model::layout::ValueSource;
 
 impl RegistryInner {
@@ -23,7 +23,7 @@ impl RegistryInner {
         loop {
             // Scan in chunks, so that the lock is held only briefly.
             let tables = self.lock();
-            let rest = tables.paired_histograms.starting_at(resume_at.as_deref().unwrap_or(""));
+            let rest = tables.converted_histograms.starting_at(resume_at.as_deref().unwrap_or(""));
             let mut without_durations = Vec::new();
             resume_at = None;
             for (index, (name, paired_definition)) in rest.enumerate() {
@@ -57,9 +57,8 @@ impl RegistryInner {
             return;
         }
         let name = &definition.name;
-        let is_seconds = name.strip_suffix("_total").unwrap_or(name).ends_with("_seconds");
-        let unit = if is_seconds { Unit::Nanoseconds } else { Unit::Billionths };
-        let paired_definition = Arc::new(Definition { unit, ..(**definition).clone() });
+        let paired_definition = Arc::new(with_durations(definition));
+        let unit = paired_definition.unit;
 
         let mut tables = self.lock();
         let family = tables.families.get(name);
@@ -67,7 +66,7 @@ impl RegistryInner {
         if !family.is_some_and(|family| Arc::ptr_eq(&family.definition, definition)) {
             return;
         }
-        tables.paired_histograms.insert(name.clone(), Some(paired_definition));
+        tables.converted_histograms.insert(name.clone(), Some(paired_definition));
         // Make the next snapshot rebuild its list of series, with the new definition.
         tables.edits.discard();
         drop(tables);

@@ -31,15 +31,15 @@ impl Edit {
     /// Returns the edit that adds `series`.
     ///
     /// Some histograms [change their unit](tachometer_model::durations) when they record their
-    /// first duration. After that change, `paired_definition` is the definition with the new unit,
+    /// first duration. After that change, `converted` is the definition with the new unit,
     /// and snapshots use it instead of `definition`.
     pub(super) fn add(
         definition: &Arc<Definition>,
-        paired_definition: Option<&Arc<Definition>>,
+        converted: Option<&Arc<Definition>>,
         series: &Series,
     ) -> Edit {
-        let source = series.layout_source(paired_definition.is_some());
-        Edit::new(paired_definition.unwrap_or(definition), series, Some(source))
+        let source = series.layout_source(converted.is_some_and(|it| it.kind == definition.kind));
+        Edit::new(converted.unwrap_or(definition), series, Some(source))
     }
 
     pub(super) fn remove(series: &Series) -> Edit {

@@ -18,10 +18,11 @@ use super::series_labels::SeriesLabels;
 use super::{MetricFamily, Registration, Registry, Tables, checked_labels};
 use crate::sketch::FinalQuantile;
 use crate::{Definition, Error, Kind};
+use std::borrow::Cow;
 use std::sync::Arc;
 use tachometer_kernel::locks;
 use tachometer_model::bounds;
-use tachometer_model::definition::{DefinitionExt as _, is_counter};
+use tachometer_model::definition::{DefinitionExt as _, as_exported, is_counter};
 use tachometer_model::external::ExternalSeries;
 use tachometer_model::layout::{Labels, ValueSource};
 
@@ -131,7 +132,7 @@ impl Registry {
     /// Returns the definition of the metric `name`.
     pub(crate) fn definition_of(&self, name: &str) -> Option<Arc<Definition>> {
         self.inner
-            .with_tables(|tables| tables.families.get(name).map(|family| family.definition.clone()))
+            .with_tables(|tables| tables.families.get(name).map(MetricFamily::exported_definition))
     }
 
     /// See [`Update::histogram_to_join`](crate::external::Update::histogram_to_join).
@@ -141,7 +142,7 @@ impl Registry {
             // An imported float histogram gives way to `NAME_bucket` instead.
             let stays = family.definition.kind == Kind::Histogram
                 || family.definition.kind == Kind::FloatHistogram && !family.is_imported;
-            stays.then(|| family.definition.clone())
+            stays.then(|| family.exported_definition())
         })
     }
 
@@ -181,7 +182,7 @@ impl MetricFamily {
     /// The result never depends on the series' value. For example, a float counter can always join
     /// a counter of integers, and is then exported without its fraction.
     pub(super) fn accepts(&self, definition: &Definition) -> bool {
-        let current = &*self.definition;
+        let current = &*as_exported(&self.definition);
         let has_same_hdr_buckets =
             (current.unit, current.precision) == (definition.unit, definition.precision);
         match (current.kind, definition.kind) {
@@ -205,7 +206,7 @@ impl MetricFamily {
     /// the series' table whether to split the histogram into plain series (`Bounds`), convert its
     /// buckets (`BucketLayout`), or give up (`Conflict`).
     pub(super) fn conflict_cause(&self, definition: &Definition) -> Cause {
-        let current = &*self.definition;
+        let current = &*as_exported(&self.definition);
         let are_float_histograms =
             current.kind == Kind::FloatHistogram && definition.kind == Kind::FloatHistogram;
         if self.is_imported && (are_float_histograms || is_buckets_of(current, definition)) {
@@ -214,6 +215,14 @@ impl MetricFamily {
             Cause::BucketLayout
         } else {
             Cause::Conflict
+        }
+    }
+
+    /// Returns the definition that external series need, to join this family.
+    fn exported_definition(&self) -> Arc<Definition> {
+        match as_exported(&self.definition) {
+            Cow::Borrowed(_) => self.definition.clone(),
+            Cow::Owned(exported) => Arc::new(exported),
         }
     }
 

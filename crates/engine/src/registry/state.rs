@@ -22,13 +22,14 @@ use super::settings::{RegistrySettings, Settings};
 use super::slowest::SlowestTables;
 use super::watch::Watches;
 use once_cell::race::OnceBox;
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 use tachometer_kernel::locks;
 use tachometer_kernel::sync::reentrancy::{BusyMutexGuard, lock};
 use tachometer_kernel::time::Instant;
-use tachometer_model::definition::{is_cumulative, is_histogram};
+use tachometer_model::definition::{as_exported, is_cumulative, is_histogram};
 use tachometer_model::durations::DurationScale;
 use tachometer_model::layout::{Labels, ValueSource, next_id};
 use tachometer_model::snapshot::Snapshot;
@@ -69,10 +70,10 @@ impl Default for CreationTime {
 pub(crate) struct Tables {
     /// The metrics, by name.
     pub(crate) families: BTreeMap<String, MetricFamily>,
-    /// The histograms whose series have a [pair of slots](tachometer_model::durations), by name.
-    /// The value is `None` until the histogram has recorded a duration, and is then the definition
-    /// that snapshots use.
-    pub(super) paired_histograms: SortedMap<String, Option<Arc<Definition>>>,
+    /// The histograms that snapshots have with another definition, by name. For one whose series have
+    /// a [pair of slots](tachometer_model::durations), the value is `None` until it has recorded a
+    /// duration. The others have [explicit bounds](as_exported).
+    pub(super) converted_histograms: SortedMap<String, Option<Arc<Definition>>>,
     /// The registrations of each scope.
     pub(super) scopes: Scopes,
     /// The registrations that have [ended](super::unregister) and are still exported, oldest first.
@@ -264,8 +265,10 @@ impl Tables {
     /// the family if necessary, and clears its `is_imported` flag.
     pub(super) fn family_unchecked(&mut self, definition: &Definition) -> &mut MetricFamily {
         let family = self.families.entry(definition.name.clone()).or_insert_with(|| {
-            if DurationScale::of(definition).is_paired() {
-                self.paired_histograms.insert(definition.name.clone(), None);
+            if let Cow::Owned(exported) = as_exported(definition) {
+                self.converted_histograms.insert(definition.name.clone(), Some(Arc::new(exported)));
+            } else if DurationScale::of(definition).is_paired() {
+                self.converted_histograms.insert(definition.name.clone(), None);
             }
             MetricFamily::new(Arc::new(definition.clone()))
         });
@@ -281,7 +284,7 @@ impl Tables {
         if !self.families.get(name).is_some_and(is_unused) {
             return;
         }
-        self.paired_histograms.remove(name);
+        self.converted_histograms.remove(name);
         self.families.remove(name);
     }
 
@@ -334,9 +337,8 @@ impl Tables {
         let definition = &registration.definition;
         let family =
             self.families.get_mut(&definition.name).expect("made by `get_or_create_family`");
-        let is_paired = DurationScale::of(definition).is_paired();
-        let paired_definition = if is_paired {
-            self.paired_histograms.get(&definition.name).and_then(Option::as_ref)
+        let converted = if is_histogram(definition.kind) {
+            self.converted_histograms.get(&definition.name).and_then(Option::as_ref)
         } else {
             None
         };
@@ -352,7 +354,7 @@ impl Tables {
                 None if late.is_some() => family.series.insert(series),
                 Some(_) if late.is_some() => family.waiting.push(series),
                 None => {
-                    self.edits.push(|| Edit::add(&family.definition, paired_definition, &series));
+                    self.edits.push(|| Edit::add(&family.definition, converted, &series));
                     family.series.insert(series);
                 }
                 // Make the new series wait until the final value of the ended series has been
@@ -364,7 +366,7 @@ impl Tables {
                 // For other kinds, only the latest value matters, so replace the ended series now.
                 Some(ended) => {
                     self.edits.push(|| Edit::remove(ended));
-                    self.edits.push(|| Edit::add(&family.definition, paired_definition, &series));
+                    self.edits.push(|| Edit::add(&family.definition, converted, &series));
                     ended.replace(series);
                 }
             }
@@ -390,8 +392,8 @@ impl Tables {
             // The ID must show that the series is newer than the layouts that it has missed.
             borrowed.state().restarted_id = Some(next_id());
         }
-        let paired_definition = self.paired_histograms.get(name).and_then(Option::as_ref);
-        self.edits.push(|| Edit::add(&family.definition, paired_definition, &next));
+        let converted = self.converted_histograms.get(name).and_then(Option::as_ref);
+        self.edits.push(|| Edit::add(&family.definition, converted, &next));
         entry.replace(next);
     }
 }

@@ -231,6 +231,7 @@ fn register_family<L: Labels + 'static>(
 const SINGLE: Leaf = Leaf {
     kind: Kind::Summary,
     is_timing: false,
+    is_whole: false,
     has_peaks: false,
     dynamic_labels: None,
     labels: |keys| keys.iter().map(|key| Label { name: key.clone(), values: None }).collect(),

@@ -19,11 +19,11 @@
 //! A jump that is too small to count as a failure would still spoil the measured rate for a long time,
 //! so a sudden change is rejected and the measurement restarts ([`Calibration::update`]).
 
-use super::timeline::{Failure, Reading, Timeline};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::time::Duration;
 use tachometer_kernel::monotonic;
+use tachometer_kernel::timeline::{Failure, Reading, Timeline};
 
 /// A reading of the clock that timers use. It is a single word, so a request can carry it from
 /// where it starts to where it ends.

@@ -5,12 +5,10 @@
 //! | `engine_clock` | Gives an engine the system's time, or that of a manual clock. |
 //! | `steady` | Removes the jumps of the wall clock from that time. |
 //! | `clock` | Measures durations for timers, with the CPU's time-stamp counter if possible. |
-//! | `timeline` | Keeps that time continuous when the counter fails. |
 //! | `timer_clock` | Replaces the clock of timers in tests and simulations. |
 
 #[allow(unsafe_code)]
 pub(crate) mod clock;
 pub(crate) mod engine_clock;
 mod steady;
-mod timeline;
 pub(crate) mod timer_clock;

@@ -337,17 +337,14 @@ proptest! {
         let metric = registry.metric("values", "Values.").precision(precision);
         let histogram = metric.buckets(Buckets::Fixed(bounds)).histogram().unwrap();
         let engine = manual_engine(&registry);
-        let hdr = Hdr::<u64>::new_with_bounds(1, u64::MAX, precision.figures()).unwrap();
         let mut all_values = Vec::new();
         for values in rounds {
             for value in values.iter() { histogram.record(*value); }
             all_values.extend(values);
             let samples = text_format::parse(&render_text(&engine));
             for bound in bounds {
-                // The bucket that contains the bound is counted in full.
-                let highest = bucket_upper_bound(&hdr, *bound as u64);
                 let below =
-                    all_values.iter().filter(|value| **value <= highest).count().to_string();
+                    all_values.iter().filter(|value| **value <= *bound as u64).count().to_string();
                 let le = bound.to_string();
                 let exported = text_format::value(&samples, "values_bucket", &[("le", &le)]);
                 prop_assert_eq!(exported, Some(&*below), "le {}", le);

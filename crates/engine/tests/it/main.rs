@@ -4,6 +4,7 @@ mod allocations;
 mod bad_input;
 mod barrier;
 mod blocked_floats;
+mod bounds;
 mod callbacks;
 mod clock;
 mod cohorts;

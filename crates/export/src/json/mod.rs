@@ -40,7 +40,10 @@ use tachometer_engine::{Buckets, HistogramSnapshot, Kind, Snapshot, Unit};
 ///   [`HistogramSnapshot::to_hdr_v2`]), encoded as Base64.
 /// - `octave_sums` contains the exact sum of each non-empty power-of-two bucket range, in ascending
 ///   order. Readers that do not subtract snapshots can ignore it.
-/// - A histogram family with [its own bounds](Buckets::Fixed) lists them in `bounds`, in the
+/// - `above` makes the counts at the bounds exact. It has pairs of a bound, in the recorded unit, and
+///   the number of values in the bound's bucket of `hdr` that exceed it but no later bound. The field
+///   is omitted if there are none.
+/// - A histogram family without the [default bounds](Buckets::Auto) lists them in `bounds`, in the
 ///   exported unit. The field is optional.
 /// - `min` and `max` are `null` for an empty histogram.
 /// - The value of a `float_histogram` has its `count`, its `sum` in the exported unit, and the
@@ -173,7 +176,7 @@ fn render_family(template: &mut Template<(Kind, usize)>, family: &FamilyLayout) 
         template.bytes.extend_from_slice(key.as_bytes());
         write_string(&mut template.bytes, value);
     }
-    if let (Kind::Histogram, Buckets::Fixed(_)) | (Kind::FloatHistogram, _) =
+    if let (Kind::Histogram, Buckets::Fixed(_) | Buckets::Compact) | (Kind::FloatHistogram, _) =
         (definition.kind, definition.buckets)
     {
         let bounds = definition.buckets.bounds(definition.unit);
@@ -264,6 +267,15 @@ fn write_hdr_histogram(out: &mut Vec<u8>, histogram: &HistogramSnapshot, hdr: &m
         number::write_decimal(out, sum, 1);
         out.push(b'"');
     });
+    let pieces = histogram.counts().pieces();
+    if !pieces.is_empty() {
+        out.extend_from_slice(b"],\"above\":[");
+        comma_separated(out, pieces, |out, piece| {
+            out.push(b'[');
+            comma_separated(out, [piece.above.bound, piece.count], write_integer);
+            out.push(b']');
+        });
+    }
     out.extend_from_slice(b"],\"hdr\":\"");
     hdr.write_base64(histogram, out);
     out.extend_from_slice(b"\"}");

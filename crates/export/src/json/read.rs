@@ -11,8 +11,10 @@ use super::node::{self, Node};
 use super::{LATEST_VERSION, UNIT_NAMES};
 use crate::KIND_NAMES;
 use std::time::Duration;
+use tachometer_engine::Buckets;
 use tachometer_engine::columns::{
-    HistogramExt as _, Parts, SnapshotExt as _, Sums, hdr_v2, octaves_of,
+    HistogramExt as _, Parts, Piece, SnapshotExt as _, Split, Sums, hdr_v2, octaves_of, shape_of,
+    to_recorded_unit,
 };
 use tachometer_engine::limits::{MAX_ADAPTER_BUCKETS, MAX_BUCKETS, MAX_JSON_COUNT};
 use tachometer_engine::{Error, ExplicitBuckets, HistogramSnapshot, Kind, Snapshot, Unit};
@@ -199,8 +201,8 @@ fn read_family(
 
     let mut retained_series = Vec::new();
     for node in node.field("series")?.items()? {
-        let explicit_bounds = bounds.as_deref().unwrap_or_default();
-        let mut series = read_series(&node, kind, unit, explicit_bounds, allowance)?;
+        let exported_bounds = bounds.as_deref().unwrap_or(Buckets::Auto.bounds(unit));
+        let mut series = read_series(&node, kind, unit, exported_bounds, allowance)?;
         if let JsonValue::Histogram(histogram) = &mut series.value {
             histogram.set_time_unit(&name);
             if let (Some(bounds), Kind::Histogram) = (&bounds, kind) {
@@ -248,7 +250,7 @@ fn read_enum<T: Copy>(node: &Node<'_>, names: &[(&str, T)]) -> Result<T, Error> 
     })
 }
 
-/// Reads a series. `bounds` is used only for a float histogram.
+/// Reads a series. `bounds` is used only for a histogram.
 fn read_series(
     node: &Node<'_>,
     kind: Kind,
@@ -261,7 +263,15 @@ fn read_series(
         Kind::Counter => JsonValue::Counter(value.unsigned()?),
         Kind::UpDownCounter => JsonValue::UpDownCounter(value.signed()?),
         Kind::FloatCounter => JsonValue::FloatCounter(value.float()?),
-        Kind::Histogram => JsonValue::Histogram(read_histogram(&value, unit, allowance)?),
+        Kind::Histogram => {
+            let mut histogram = read_histogram(&value, unit, allowance)?;
+            if let Some(list) = value.optional("above") {
+                let pieces = read_pieces(&list, &histogram, bounds)?;
+                charge(allowance, size_of_val(&*pieces), &list)?;
+                histogram.add_pieces(pieces.into_iter());
+            }
+            JsonValue::Histogram(histogram)
+        }
         Kind::FloatHistogram => {
             JsonValue::Histogram(read_float_histogram(&value, unit, bounds, allowance)?)
         }
@@ -269,6 +279,35 @@ fn read_series(
     };
     let labels = node.field("labels")?.string_pairs()?;
     Ok(JsonSeries { labels, created: node.field("created_ns")?.time()?, value })
+}
+
+/// Reads the pairs of a bound and the number of values of its HDR bucket that are above it. Pairs
+/// for other bounds than the family's are left out, because nothing would read them.
+fn read_pieces(
+    list: &Node<'_>,
+    histogram: &HistogramSnapshot,
+    bounds: &[f64],
+) -> Result<Vec<Piece>, Error> {
+    let mut recorded =
+        Vec::from_iter(bounds.iter().map(|bound| to_recorded_unit(*bound, histogram.unit())));
+    if !recorded.is_sorted() {
+        recorded.clear();
+    }
+    let splits = Vec::from_iter(Split::among(shape_of(histogram.precision()), &recorded));
+    let mut pieces = Vec::new();
+    for pair in list.items()? {
+        let numbers: Vec<u64> =
+            pair.items()?.take(3).map(|item| item.unsigned()).collect::<Result<_, _>>()?;
+        let [bound, count @ ..=MAX_JSON_COUNT] = numbers[..] else {
+            return Err(pair.expected("a bound and a count"));
+        };
+        if pieces.len() < splits.len()
+            && let Ok(index) = splits.binary_search_by_key(&bound, |split| split.bound)
+        {
+            pieces.push(Piece { above: splits[index], count: count.min(histogram.count()) });
+        }
+    }
+    Ok(pieces)
 }
 
 fn read_float_histogram(

@@ -6,7 +6,7 @@ use super::plan::{Family, Item, ItemKind, SeriesFormat, SeriesPlan};
 use super::symbols::Symbols;
 use super::{Limits, RemoteWriteVersion};
 use crate::cache::HistogramCache;
-use crate::exemplars::{SPAN_ID, TRACE_ID, hex_ids, within_bucket};
+use crate::exemplars::{SPAN_ID, TRACE_ID, hex_ids};
 use crate::native::{FieldNumbers, NativeWriter};
 use crate::number::{exported_value, normalize_nan};
 use crate::wire::{PaddedBuffer, Wire, varint_len};
@@ -183,11 +183,10 @@ impl Request {
         let count = values.count();
         let cumulative = columns.cumulative(item.value_index).iter().take(bounds);
         let family = item.family.map(|family| &columns.layout.families[family]);
-        let in_bucket = |mut entry: SentExemplar, bucket| {
-            let family =
-                family.filter(|family| family.bucket_of(entry.exemplar.value) == bucket)?;
-            entry.exemplar = within_bucket(&entry.exemplar, family, bucket);
-            Some(entry)
+        let in_bucket = |entry: SentExemplar, bucket| {
+            family
+                .is_some_and(|family| family.bucket_of(entry.exemplar.value) == bucket)
+                .then_some(entry)
         };
 
         let mut series = item.first_series;

@@ -38,7 +38,7 @@ pub(crate) fn hex(bytes: &[u8]) -> String {
 /// A histogram of nanoseconds with the default bounds, 1 µs to 10 s.
 fn wait_histogram(registry: &Registry) -> Histogram {
     let wait = registry.metric("wait_seconds", "Waited.").unit(Unit::Nanoseconds);
-    wait.histogram().unwrap()
+    wait.buckets(tachometer::Buckets::Compact).histogram().unwrap()
 }
 
 fn exemplars(snapshot: &Snapshot) -> Vec<Exemplar> {

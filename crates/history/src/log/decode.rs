@@ -284,8 +284,10 @@ impl Decoder {
             let definition = &row.definitions[index];
             let labels_len = encoded_labels(input)?.len();
             let value_type = ValueType::of(definition.kind);
-            let explicit = float_histogram::explicit_bucket_count(definition).unwrap_or(0);
-            let max_buckets = (explicit + bucket_count_of(definition.precision)) as u32;
+            let max_buckets = match float_histogram::explicit_bucket_count(definition) {
+                Some(explicit) => explicit + bucket_count_of(definition.precision),
+                None => crate::pieces::index_count(definition),
+            } as u32;
             self.series.push(SeriesState { value_type, is_present: false, max_buckets, bits: 0 });
             let end = payload.len() - input.0.len();
             let is_summary_sum = flag_bits & flags::SUMMARY_SUM != 0;

@@ -17,9 +17,9 @@
 use std::fmt;
 
 /// The version that is written. Version 2 added float counters, float histograms and summaries,
-/// and version 3 added the slowest operations. Each version only extends the previous one, so one
-/// decoder reads all versions.
-const VERSION: u32 = 3;
+/// version 3 the slowest operations, and version 4 the [pieces](crate::pieces) of histograms. Each
+/// version only extends the previous one, so one decoder reads all versions.
+const VERSION: u32 = 4;
 const MAGIC: [u8; 8] = *b"tachhist";
 /// The size in bytes of the prelude: the leading fields, which all versions share.
 const PRELUDE_BYTES: usize = 16;

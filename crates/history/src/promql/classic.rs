@@ -6,10 +6,13 @@ use super::first_readings::Reading;
 use super::merged::Mergeable;
 use super::query_series::QuerySeries;
 use crate::float_histogram;
+use crate::pieces::PieceReader;
 use crate::store::series::Series as StoredSeries;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
-use tachometer_engine::columns::{BucketDelta, bucket_range, recorded_bounds};
+use tachometer_engine::columns::{
+    BucketDelta, Piece, bucket_count_of, bucket_range, recorded_bounds, shape_of,
+};
 use tachometer_engine::naming::canonical_bound;
 use tachometer_engine::{Buckets, Definition, Kind};
 use tachometer_query::current::{charge, selects};
@@ -81,8 +84,14 @@ impl ClassicSelector {
         let recorded = if has_bounds { recorded_bounds(definition) } else { Box::default() };
         let negative_bounds = bounds.partition_point(|bound| *bound < 0.0).min(recorded.len());
         let cached_rows = Mutex::default();
-        let parent =
-            Arc::new(Histogram { histogram, bounds: recorded, negative_bounds, cached_rows });
+        let pieces = has_bounds.then(|| PieceReader::new(definition));
+        let parent = Arc::new(Histogram {
+            histogram,
+            bounds: recorded,
+            negative_bounds,
+            pieces,
+            cached_rows,
+        });
 
         // `x_bucket` has one series for each bound and one for `+Inf`. The other parts have one.
         let mut found: Vec<Arc<dyn Mergeable>> = Vec::new();
@@ -133,6 +142,8 @@ struct Histogram {
     bounds: Box<[u64]>,
     /// The number of bounds that are below zero, and therefore below every HDR bucket.
     negative_bounds: usize,
+    /// `None` unless buckets are selected.
+    pieces: Option<PieceReader>,
     cached_rows: Mutex<Option<CachedRows>>,
 }
 
@@ -156,6 +167,7 @@ impl Histogram {
     fn add(&self, cumulative: &mut Cumulative, delta: &BucketDelta) {
         let definition = &self.histogram.data.key.definition;
         let explicit_count = float_histogram::explicit_bucket_count(definition);
+        let bucket_count = bucket_count_of(definition.precision);
         cumulative.counts.resize(self.bounds.len() + 1, 0);
         for &(bucket_index, count) in &delta.buckets {
             // Find the lowest bound that includes this bucket. A float histogram stores its
@@ -164,17 +176,39 @@ impl Histogram {
             let first_bound = match explicit_count {
                 Some(buckets) if bucket_index as usize >= buckets => break,
                 Some(_) => self.bounds.len().min(bucket_index as usize),
-                None => {
-                    let (low, _) = bucket_range(definition.precision, bucket_index as usize);
-                    // A bound includes the whole HDR bucket that contains it.
-                    self.bounds.partition_point(|bound| *bound < low).max(self.negative_bounds)
+                None if bucket_index as usize >= bucket_count => {
+                    let read = |reader: &PieceReader| reader.read(bucket_index as usize, count);
+                    if let Some(piece) = self.pieces.as_ref().and_then(read) {
+                        self.subtract(cumulative, piece);
+                    }
+                    continue;
                 }
+                None => self
+                    .first_bound_from(bucket_range(definition.precision, bucket_index as usize).0),
             };
             for total in &mut cumulative.counts[first_bound..] {
                 *total = total.wrapping_add(count);
             }
         }
         cumulative.sum = cumulative.sum.wrapping_add(delta.sum);
+    }
+
+    /// Returns the index of the lowest bound that includes `value`.
+    fn first_bound_from(&self, value: u64) -> usize {
+        self.bounds.partition_point(|bound| *bound < value).max(self.negative_bounds)
+    }
+
+    /// Takes `piece` out of the counts at the bounds in its bucket that its values exceed. A piece of
+    /// an unknown split has the bound zero, which splits no bucket.
+    fn subtract(&self, cumulative: &mut Cumulative, Piece { above, count }: Piece) {
+        let shape = shape_of(self.histogram.data.key.definition.precision);
+        let (low, high) = shape.bucket_of(above.bound);
+        if above.bound < high {
+            let exceeded = self.first_bound_from(low)..self.first_bound_from(above.bound + 1);
+            for total in &mut cumulative.counts[exceeded] {
+                *total = total.saturating_sub(count);
+            }
+        }
     }
 
     /// Returns the samples in `from_ms..=to_ms`. The result is cached, because each derived series

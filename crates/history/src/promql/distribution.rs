@@ -3,7 +3,7 @@
 use crate::float_histogram::{self, SplitBuckets};
 use crate::total::Sum;
 use tachometer_engine::Definition;
-use tachometer_engine::columns::bucket_range;
+use tachometer_engine::columns::{bucket_count_of, bucket_range};
 use tachometer_query::{Bucket, Distribution, explicit_distribution};
 
 /// Converts stored bucket counts and their `sum` to a distribution in the exported unit.
@@ -27,7 +27,10 @@ pub(super) fn distribution(
         let buckets = hdr_buckets.into_iter().map(to_bucket).collect();
         return explicit_distribution(bounds, &counts, sum, buckets);
     }
-    let buckets: Vec<Bucket> = populated.map(to_bucket).collect();
+    // The pieces that follow the buckets count the same values.
+    let end = bucket_count_of(definition.precision);
+    let buckets: Vec<Bucket> =
+        populated.take_while(|bucket| bucket.0 < end).map(to_bucket).collect();
     let sum = if count == 0 { 0.0 } else { sum };
     Distribution::new(count as f64, sum, buckets)
 }

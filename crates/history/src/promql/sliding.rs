@@ -7,6 +7,7 @@ use super::distribution::exported_bounds;
 use super::edges::{Edge, Edges};
 use super::window_reader::WindowReader;
 use crate::column::ALLOCATION_OVERHEAD;
+use crate::pieces::buckets_of;
 use crate::reading::{Rows, SeriesData};
 use crate::store::Store;
 use crate::store::series::Series;
@@ -105,17 +106,18 @@ impl SlidingWindow {
             let view = series.view(block_rows.block, tier)?;
             Some((block_rows, view))
         };
+        let definition = &series.key.definition;
         let mut is_valid = true;
         let apply = |edge: Edge, delta: &BucketDelta| match edge {
-            Edge::Entering => is_valid &= buckets.add(delta).is_some(),
+            Edge::Entering => is_valid &= buckets.add(buckets_of(delta, definition)).is_some(),
             Edge::Leaving => {
                 let total_before = buckets.total;
-                is_valid &= buckets.subtract(delta).is_some();
+                is_valid &= buckets.subtract(buckets_of(delta, definition)).is_some();
                 // These observations now belong to the count at the first sample.
                 *initial = initial.wrapping_add(u64::from(total_before - buckets.total));
             }
         };
-        let precision = series.key.definition.precision;
+        let precision = definition.precision;
         edges.slide(old_start..self.rows.end, start..rows.end, precision, column, apply)?;
         buckets.shrink();
         is_valid.then_some(())
@@ -130,7 +132,7 @@ impl SlidingWindow {
         self.initial = if self.starts_at_zero { 0 } else { first_count };
         (self.buckets, self.edges) = Default::default();
         let increase = data.histogram_increase(self.first_ms(), self.last_row_ms);
-        let added = self.buckets.add(&increase.to_delta());
+        let added = self.buckets.add(buckets_of(&increase.to_delta(), &series.key.definition));
         if added.is_none() {
             self.overflow_end = self.rows.end;
         }
@@ -194,9 +196,9 @@ struct Buckets {
 
 impl Buckets {
     /// Adds `delta`. Returns `None` if the blocks would become too many, or the total too large.
-    fn add(&mut self, delta: &BucketDelta) -> Option<()> {
+    fn add(&mut self, delta: &[(u32, u64)]) -> Option<()> {
         let mut position = 0;
-        for &(index, count) in &delta.buckets {
+        for &(index, count) in delta {
             let count = u32::try_from(count).ok()?;
             self.total = self.total.checked_add(count)?;
             if self.seek(&mut position, index).is_none() {
@@ -215,9 +217,9 @@ impl Buckets {
     }
 
     /// Subtracts `delta`. Returns `None` if a count would become negative.
-    fn subtract(&mut self, delta: &BucketDelta) -> Option<()> {
+    fn subtract(&mut self, delta: &[(u32, u64)]) -> Option<()> {
         let mut position = 0;
-        for &(index, count) in &delta.buckets {
+        for &(index, count) in delta {
             let count = u32::try_from(count).ok()?;
             let bucket = self.seek(&mut position, index)?;
             *bucket = bucket.checked_sub(count)?;

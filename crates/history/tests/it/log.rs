@@ -8,6 +8,7 @@ mod clock;
 mod constant;
 mod damage;
 mod disk;
+mod exact;
 mod first_row;
 mod fixture;
 mod floats;

@@ -10,21 +10,58 @@
 //! Once a count reaches 2³¹, further values go to a shared buffer, whose counts are 64 bits wide. A
 //! count never wraps and is never moved, so a cut that reads a buffer without draining it never
 //! sees a count decrease.
+//!
+//! A bucket that has a [split](Splits) does not use its count. Its values go to the *side counts* at
+//! the end of the block: one word for the values up to its first split, and one for each piece. In a
+//! thread's own buffer, the unused count is full from the start, so the fast path refuses those
+//! values without a further test. Each value still increments one word of a published block, so the
+//! protocol is the same, and a cut never sees a piece without its bucket.
 
 use super::ReadMode;
 use super::pool::{MAX, MIN, Pool, load_link, publish, resolve_link};
-use crate::histogram::{Extremes, Shape};
+use crate::histogram::{Counts, Extremes, Piece, Shape, Split, Splits};
 use crate::storage::ArenaPtr;
 use crate::storage::layout::{
     BIT_POSITIONS, DESCRIPTOR_BYTES, DIRECTORY, EMPTY_DESCRIPTOR, ENTRY_BYTES, LOCAL_COUNT_BYTES,
     POOL_UNIT, descriptor_link_offset,
 };
 use crate::sync::Ordering;
+use crate::sync::weaken::{Site, is_weakened};
 
 /// The offset, within a directory entry, of the [`BlockLayout`] of its block.
 const LAYOUT: usize = 0;
 /// The offset, within a directory entry, of the sum of its values modulo 2⁶⁴.
 const SUM: usize = 8;
+/// The count from which a bucket in a thread's own buffer refuses values.
+const FULL: u32 = 1 << 31;
+/// The size of the side counts of one split: the values below it, and the piece above it. Only the
+/// first split of a bucket uses the former.
+const SIDE_BYTES: usize = 16;
+
+/// How a histogram is divided into buckets and pieces.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Scheme {
+    pub(crate) shape: Shape,
+    pub(crate) splits: Option<&'static Splits>,
+}
+
+impl Scheme {
+    /// Returns the splits of the block for values whose highest bit is at `position`.
+    fn splits_in(self, position: u32) -> &'static [Split] {
+        self.splits.map_or(&[], |splits| splits.in_power(position))
+    }
+
+    /// Returns an empty histogram.
+    pub(crate) fn empty(self) -> Counts {
+        self.splits.map_or_else(|| Counts::new(self.shape), Counts::with_splits)
+    }
+}
+
+impl From<Shape> for Scheme {
+    fn from(shape: Shape) -> Scheme {
+        Scheme { shape, splits: None }
+    }
+}
 
 /// The location and bucket width of a block, or zero if the block is not allocated.
 ///
@@ -50,6 +87,31 @@ impl BlockLayout {
     #[inline(always)]
     fn offset(self, index: u64, bytes: usize) -> usize {
         (self.0 >> 8) as usize + bytes * index as usize
+    }
+
+    /// Returns the offset of the side counts of the block for values whose highest bit is at
+    /// `position`.
+    #[inline]
+    fn sides(self, position: u32) -> usize {
+        let bytes = if self.0 & Self::WIDE == 0 { LOCAL_COUNT_BYTES } else { 8 };
+        self.offset(bucket_indices(position, self.shift()).end, bytes)
+    }
+
+    /// Returns the offset of the side count for `value`, if its bucket has a split.
+    #[inline]
+    fn side_count(self, splits: Option<&Splits>, value: u64) -> Option<usize> {
+        let position = (value | 1).ilog2();
+        let splits = splits.filter(|splits| splits.is_in_split_bucket(value))?.in_power(position);
+        let exceeded = splits.partition_point(|split| split.bound < value);
+        let is_in_piece = splits[..exceeded]
+            .last()
+            .is_some_and(|split| split.bound >> self.shift() == value >> self.shift());
+        Some(self.sides(position) + SIDE_BYTES * exceeded - 8 * usize::from(is_in_piece))
+    }
+
+    /// Makes the bucket of `split` refuse values, in a block of a thread's own buffer.
+    fn close(self, buffer: ArenaPtr, split: &Split) {
+        buffer.try_add_u32(self.offset(split.bound >> self.shift(), LOCAL_COUNT_BYTES), FULL);
     }
 }
 
@@ -91,12 +153,37 @@ pub(crate) fn local_descriptor(buffer: ArenaPtr, slot: usize) -> ArenaPtr {
 pub(crate) fn try_record(buffer: ArenaPtr, descriptor: ArenaPtr, value: u64, n: u64) -> bool {
     let entry = descriptor.byte_add(entry_offset(value));
     let layout = BlockLayout(entry.load_unsync(LAYOUT));
-    let Ok(n @ 1..=0x8000_0000) = u32::try_from(n) else { return false };
+    let Ok(n @ 1..=FULL) = u32::try_from(n) else { return false };
     if layout.0 == 0
         || !buffer.try_add_u32(layout.offset(value >> layout.shift(), LOCAL_COUNT_BYTES), n)
     {
         return false;
     }
+    add_to_totals(descriptor, entry, value, n);
+    true
+}
+
+/// Like [`try_record`], for a value whose bucket has one of the histogram's `splits`.
+#[inline]
+pub(crate) fn try_record_split(
+    buffer: ArenaPtr,
+    descriptor: ArenaPtr,
+    splits: Option<&Splits>,
+    value: u64,
+    n: u64,
+) -> bool {
+    let entry = descriptor.byte_add(entry_offset(value));
+    let layout = BlockLayout(entry.load_unsync(LAYOUT));
+    let (1.., Ok(n @ 1..=FULL)) = (layout.0, u32::try_from(n)) else { return false };
+    let Some(offset) = layout.side_count(splits, value) else { return false };
+    buffer.add_exclusive(offset, n.into());
+    add_to_totals(descriptor, entry, value, n);
+    true
+}
+
+/// Updates the sum and the extremes, in the calling thread's own buffer.
+#[inline(always)]
+fn add_to_totals(descriptor: ArenaPtr, entry: ArenaPtr, value: u64, n: u32) {
     entry.add_exclusive(SUM, value.wrapping_mul(n.into()));
     if value < descriptor.load_unsync(MIN) {
         descriptor.store(MIN, value);
@@ -104,22 +191,31 @@ pub(crate) fn try_record(buffer: ArenaPtr, descriptor: ArenaPtr, value: u64, n: 
     if value > descriptor.load_unsync(MAX) {
         descriptor.store(MAX, value);
     }
-    true
 }
 
-/// Like [`try_record`], but allocates the descriptor and the block from `pool` if necessary.
-/// Returns `false` if the pool or the count is full.
-pub(crate) fn record(pool: Pool<'_>, slot: usize, shape: Shape, value: u64, n: u64) -> bool {
-    block_for(pool, slot, shape, value, false)
-        .is_some_and(|(descriptor, _)| try_record(pool.buffer, descriptor, value, n))
+/// Records a value in the calling thread's own buffer, and allocates the descriptor and the block
+/// from `pool` if necessary. Returns `false` if the pool or the count is full.
+pub(crate) fn record(pool: Pool<'_>, slot: usize, scheme: Scheme, value: u64, n: u64) -> bool {
+    block_for(pool, slot, scheme, value, false).is_some_and(|(descriptor, _)| {
+        try_record(pool.buffer, descriptor, value, n)
+            || try_record_split(pool.buffer, descriptor, scheme.splits, value, n)
+    })
 }
 
 /// Records a value in a shared buffer. Returns `false` if the pool is full.
-pub(crate) fn record_shared(pool: Pool<'_>, slot: usize, shape: Shape, value: u64, n: u64) -> bool {
-    let Some((descriptor, layout)) = block_for(pool, slot, shape, value, true) else {
+pub(crate) fn record_shared(
+    pool: Pool<'_>,
+    slot: usize,
+    scheme: Scheme,
+    value: u64,
+    n: u64,
+) -> bool {
+    let Some((descriptor, layout)) = block_for(pool, slot, scheme, value, true) else {
         return false;
     };
-    pool.buffer.word(layout.offset(value >> layout.shift(), 8)).fetch_add(n, Ordering::Relaxed);
+    let side_count = layout.side_count(scheme.splits, value);
+    let count = side_count.unwrap_or(layout.offset(value >> layout.shift(), 8));
+    pool.buffer.word(count).fetch_add(n, Ordering::Relaxed);
     descriptor.word(entry_offset(value) + SUM).fetch_add(value.wrapping_mul(n), Ordering::Relaxed);
     if value < descriptor.load(MIN) {
         descriptor.word(MIN).fetch_min(value, Ordering::Relaxed);
@@ -135,7 +231,7 @@ pub(crate) fn record_shared(pool: Pool<'_>, slot: usize, shape: Shape, value: u6
 fn block_for(
     pool: Pool<'_>,
     slot: usize,
-    shape: Shape,
+    scheme: Scheme,
     value: u64,
     is_wide: bool,
 ) -> Option<(ArenaPtr, BlockLayout)> {
@@ -145,13 +241,18 @@ fn block_for(
         0 => {
             let (count_bytes, flag) =
                 if is_wide { (8, BlockLayout::WIDE) } else { (LOCAL_COUNT_BYTES, 0) };
-            let shift = shape.octave(value);
-            let indices = bucket_indices((value | 1).ilog2(), shift);
-            let link = pool.allocate(count_bytes * (indices.end - indices.start) as usize)?;
+            let (position, shift) = ((value | 1).ilog2(), scheme.shape.octave(value));
+            let (indices, splits) = (bucket_indices(position, shift), scheme.splits_in(position));
+            let count_len = (indices.end - indices.start) as usize;
+            let link = pool.allocate(count_bytes * count_len + SIDE_BYTES * splits.len())?;
             // `base` is the offset that the count at index zero would have. The subtraction cannot
             // underflow: the offset of the pool in its buffer exceeds the length of any block.
             let base = EMPTY_DESCRIPTOR as u64 + link - count_bytes as u64 * indices.start;
-            publish(word, base << 8 | flag | u64::from(shift))
+            let layout = BlockLayout(base << 8 | flag | u64::from(shift));
+            if !is_wide {
+                splits.iter().for_each(|split| layout.close(pool.buffer, split));
+            }
+            publish(word, layout.0)
         }
         layout => layout,
     };
@@ -171,14 +272,16 @@ pub(crate) fn local_block_bytes(shape: Shape, value: u64) -> usize {
 }
 
 /// Returns the maximum number of bytes that one histogram can occupy in a shared pool.
-pub(crate) fn worst_case_bytes(shape: Shape) -> usize {
+pub(crate) fn worst_case_bytes(Scheme { shape, splits }: Scheme) -> usize {
     if cfg!(tachometer_loom) {
         // A loom model sizes its pools for the values that it records.
         return POOL_UNIT;
     }
     let buckets = |position: usize| 1usize << position.clamp(1, shape.half_bits() as usize);
     let block_bytes = |position| (8 * buckets(position)).next_multiple_of(POOL_UNIT);
-    DESCRIPTOR_BYTES + (0..BIT_POSITIONS).map(block_bytes).sum::<usize>()
+    // The side counts of a block are rounded up to a unit.
+    let side_bytes = POOL_UNIT * splits.map_or(0, Splits::len);
+    DESCRIPTOR_BYTES + (0..BIT_POSITIONS).map(block_bytes).sum::<usize>() + side_bytes
 }
 
 /// Consecutive buckets of one histogram: the input of
@@ -189,6 +292,7 @@ pub(crate) struct Block<'a> {
     /// The lower bound of the first bucket.
     pub(crate) lowest: u64,
     pub(crate) buckets: &'a [u64],
+    pub(crate) pieces: &'a [Piece],
     /// The sum of the block's values modulo 2⁶⁴.
     pub(crate) sum: u64,
     /// The minimum and maximum of the whole histogram in this buffer, not only of this block.
@@ -200,13 +304,16 @@ pub(crate) struct Block<'a> {
 pub(crate) fn read(
     pool: Pool<'_>,
     read_mode: ReadMode,
+    scheme_of: impl Fn(usize) -> Scheme,
     scratch: &mut Vec<u64>,
     mut each: impl FnMut(Block<'_>),
 ) -> (u64, u64) {
     let buffer = pool.buffer;
     let is_draining = read_mode == ReadMode::Drain;
     let (mut blocks, mut values) = (0, 0u64);
+    let mut pieces = Vec::new();
     for (slot, descriptor) in pool.descriptors() {
+        let scheme = scheme_of(slot);
         let (min, max) = (descriptor.load(MIN), read_mode.read(descriptor, MAX));
         if is_draining {
             descriptor.store(MIN, u64::MAX);
@@ -232,15 +339,37 @@ pub(crate) fn read(
 
             let lowest = indices.start << shift;
             scratch.clear();
-            scratch.extend(indices.map(|index| match layout.0 & BlockLayout::WIDE {
+            scratch.extend(indices.clone().map(|index| match layout.0 & BlockLayout::WIDE {
                 0 if is_draining => buffer.take_u32(layout.offset(index, LOCAL_COUNT_BYTES)),
                 0 => buffer.load_u32(layout.offset(index, LOCAL_COUNT_BYTES)),
                 _ => read_mode.read(buffer, layout.offset(index, 8)),
             }));
+            pieces.clear();
+            let mut last_index = None;
+            let sides = (layout.sides(position)..).step_by(SIDE_BYTES);
+            for (split, side) in scheme.splits_in(position).iter().zip(sides) {
+                let index = split.bound >> shift;
+                if !indices.contains(&index) {
+                    continue;
+                }
+                let bucket = &mut scratch[(index - indices.start) as usize];
+                if last_index.replace(index) != Some(index) {
+                    *bucket = read_mode.read(buffer, side);
+                    if is_draining
+                        && layout.0 & BlockLayout::WIDE == 0
+                        && !is_weakened(Site::CloseSplit)
+                    {
+                        layout.close(buffer, split);
+                    }
+                }
+                let count = read_mode.read(buffer, side + 8);
+                *bucket = bucket.saturating_add(count);
+                pieces.push(Piece { above: *split, count });
+            }
             values = scratch.iter().fold(values, |sum, count| sum.saturating_add(*count));
             let extremes = Extremes::new(min, max);
             let sum = read_mode.read(entry, SUM);
-            each(Block { slot, lowest, buckets: scratch, sum, extremes });
+            each(Block { slot, lowest, buckets: scratch, pieces: &pieces, sum, extremes });
         }
     }
     (blocks, values)

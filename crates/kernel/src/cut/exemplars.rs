@@ -14,8 +14,7 @@ use std::time::Duration;
 /// See `Histogram::record_with_exemplar` and `SeriesView::exemplars`.
 ///
 /// Negative values have no exemplar, nor do float values beyond the range of the HDR buckets. In an
-/// export, an exemplar is on the `le` bucket that counts its value. If the value exceeds that
-/// bound, within the histogram's precision, the exemplar there has the bound as its value.
+/// export, an exemplar is on the `le` bucket that counts its value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Exemplar {
     /// The exact value, in the recorded unit.

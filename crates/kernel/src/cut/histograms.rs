@@ -71,7 +71,7 @@ impl Histograms {
         self.get_or_insert(slot).recent_extremes.widen(extremes);
         let histogram = &mut self.by_slot[slot];
         self.versions[slot] = self.version;
-        let empty = || SharedCounts::for_batches_of(domain().shape(slot), len);
+        let empty = || SharedCounts::for_batches_of(domain().scheme(slot).empty(), len);
         histogram.counts.get_or_insert_with(empty)
     }
 
@@ -176,7 +176,8 @@ impl Histograms {
     pub(super) fn read_pool(&mut self, pool: Pool<'_>, read_mode: ReadMode) -> (u64, u64) {
         let mut scratch = std::mem::take(&mut self.scratch);
         let is_draining = read_mode == ReadMode::Drain;
-        let blocks_and_values = buckets::read(pool, read_mode, &mut scratch, |block| {
+        let scheme_of = |slot| domain().scheme(slot);
+        let blocks_and_values = buckets::read(pool, read_mode, scheme_of, &mut scratch, |block| {
             if block.buckets.iter().all(|count| *count == 0) {
                 return;
             }
@@ -186,6 +187,7 @@ impl Histograms {
             }
             let counts = self.buckets_mut(block.slot, block.extremes);
             counts.add_block(block.lowest, block.buckets, block.sum, block.extremes, is_draining);
+            block.pieces.iter().for_each(|piece| counts.add_piece(*piece));
         });
         self.scratch = scratch;
         if is_draining {
@@ -204,7 +206,7 @@ impl Histograms {
         // Also add the values to the counts that `roll_back` restores, or it would lose them.
         for (slot, saved) in &mut self.provisional {
             if *slot == to && !is_weakened(Site::MergeSaved) {
-                let empty = || Counts::new(domain().shape(to)).into();
+                let empty = || domain().scheme(to).empty().into();
                 saved.get_or_insert_with(empty).make_mut().merge(&counts);
             }
         }

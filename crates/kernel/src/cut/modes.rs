@@ -149,7 +149,7 @@ fn bucket_bytes(buffer: StampedBuffer, limit: usize) -> Option<usize> {
         let blocks = blocks_by_slot.entry(slot).or_insert(0);
         let block = 1 << (value | 1).ilog2();
         if *blocks & block == 0 {
-            bytes += buckets::local_block_bytes(domain().shape(slot), value);
+            bytes += buckets::local_block_bytes(domain().scheme(slot).shape, value);
             bytes += if *blocks == 0 { DESCRIPTOR_BYTES } else { 0 };
             *blocks |= block;
         }

@@ -1,12 +1,13 @@
 //! The cumulative counts of one histogram.
 
 mod combine;
+mod pieces;
 mod record;
 #[cfg(all(test, not(tachometer_loom)))]
 mod tests;
 
 use super::cells::{CellVec, any_width};
-use super::{Cells, Extremes, Shape};
+use super::{Cells, Extremes, Piece, Shape, Splits};
 use crate::prefetch;
 use std::ops::Range;
 
@@ -15,12 +16,12 @@ use std::ops::Range;
 /// Only the octaves (power-of-two ranges) that have values take memory. All counts are stored with
 /// the same integer width, from 8 to 64 bits, which grows when a count needs it. There is no spare
 /// capacity, and memory is allocated only to add an octave or to widen the counts. Equality ignores
-/// the width.
+/// the width and the [pieces](Piece).
 ///
 /// The counts of all buckets add up to [`Counts::count`] without overflow. When the total reaches
 /// `u64::MAX`, which takes an unrealistically large `n` in [`Counts::record_n`], each bucket is
 /// capped at an equal share of `u64::MAX`. Sums saturate.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 pub struct Counts {
     shape: Shape,
     count: u64,
@@ -30,7 +31,20 @@ pub struct Counts {
     entries: Vec<OctaveEntry>,
     /// The buckets of those octaves, in the same order.
     cells: CellVec,
+    splits: Option<&'static Splits>,
+    pieces: Box<[Piece]>,
 }
+
+impl PartialEq for Counts {
+    fn eq(&self, other: &Counts) -> bool {
+        (self.shape, self.count, self.sum, self.extremes)
+            == (other.shape, other.count, other.sum, other.extremes)
+            && self.entries == other.entries
+            && self.cells == other.cells
+    }
+}
+
+impl Eq for Counts {}
 
 /// The totals of one octave and the position of its buckets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -66,7 +80,7 @@ pub struct Octave<'a> {
 
 impl Counts {
     /// Creates an empty histogram without allocating.
-    pub const fn new(shape: Shape) -> Counts {
+    pub fn new(shape: Shape) -> Counts {
         Counts {
             shape,
             count: 0,
@@ -74,6 +88,8 @@ impl Counts {
             extremes: Extremes { max: 0, not_min: 0 },
             entries: Vec::new(),
             cells: CellVec::U8(Vec::new()),
+            splits: None,
+            pieces: Box::default(),
         }
     }
 
@@ -103,7 +119,9 @@ impl Counts {
 
     /// The size of the heap allocations in bytes.
     pub fn heap_bytes(&self) -> usize {
-        self.entries.capacity() * size_of::<OctaveEntry>() + self.cells.heap_bytes()
+        self.entries.capacity() * size_of::<OctaveEntry>()
+            + self.cells.heap_bytes()
+            + size_of_val(&*self.pieces)
     }
 
     /// Returns the size in bytes that [`Counts::heap_bytes`] would report if every count were 64
@@ -148,8 +166,8 @@ impl Counts {
         None
     }
 
-    /// For each of the ascending `bounds`, the number of values in the buckets up to and including
-    /// the one that contains the bound.
+    /// For each of the ascending `bounds`, the number of values up to it. That is exact for the
+    /// bounds that the values were counted with. Any other bound includes its whole bucket.
     #[inline]
     pub fn cumulative(&self, bounds: &[u64]) -> impl Iterator<Item = u64> {
         let mut entries = &self.entries[..];
@@ -165,12 +183,16 @@ impl Counts {
                 entries = rest;
                 (partial, counted) = (0, 0);
             }
-            if let Some(entry) = entries.first().filter(|entry| usize::from(entry.octave) == octave)
-            {
-                partial += self.view(entry).cells.sum(counted..index + 1);
-                counted = index + 1;
-            }
-            below + partial
+            let Some(entry) = entries.first().filter(|entry| usize::from(entry.octave) == octave)
+            else {
+                return below;
+            };
+            let cells = self.view(entry).cells;
+            partial += cells.sum(counted..index + 1);
+            counted = index + 1;
+            let above = self.pieces_from(bound).iter().map(|piece| piece.count);
+            // A bucket has fewer values than its pieces if it was capped, or comes from bad input.
+            below + partial - above.fold(0, u64::saturating_add).min(cells.sum(index..index + 1))
         })
     }
 

@@ -9,9 +9,11 @@ mod counts;
 mod extremes;
 mod shape;
 mod shared;
+mod splits;
 
 pub use cells::Cells;
 pub use counts::{Counts, Octave};
 pub use extremes::Extremes;
 pub use shape::Shape;
 pub use shared::{LOG_VALUES, SharedCounts};
+pub use splits::{Piece, Split, Splits};

@@ -86,6 +86,20 @@ impl Shape {
         (low, low + ((1 << octave) - 1))
     }
 
+    /// The smallest and the largest value of the bucket of `value`.
+    #[inline]
+    pub const fn bucket_of(self, value: u64) -> (u64, u64) {
+        let within = (1 << self.octave(value)) - 1;
+        (value & !within, value | within)
+    }
+
+    /// The [ordinal](Shape::first_ordinal) of the bucket of `value`.
+    #[inline]
+    pub const fn ordinal(self, value: u64) -> usize {
+        let octave = self.octave(value);
+        ((octave as usize) << self.half_bits) + (value >> octave) as usize
+    }
+
     /// The *ordinal* of the first bucket of `octave`: its position among the buckets of all
     /// octaves, counted from zero.
     #[inline]
@@ -110,6 +124,10 @@ mod tests {
                     let (low, high) = shape.bounds(octave, index);
                     assert_eq!(u128::from(low), next_low);
                     assert_eq!([low, high].map(|end| shape.locate(end)), [(octave, index); 2]);
+                    assert_eq!(
+                        (shape.ordinal(high), shape.bucket_of(high)),
+                        (ordinal, (low, high))
+                    );
                     next_low = u128::from(high) + 1;
                     ordinal += 1;
                 }

@@ -68,12 +68,12 @@ impl SharedCounts {
         SharedCounts { inner, len: 0, merged: OnceLock::new() }
     }
 
-    /// Creates an empty histogram that is sized for batches of about `batch_len` values.
-    pub(crate) fn for_batches_of(shape: Shape, batch_len: usize) -> Self {
+    /// Wraps an `empty` histogram for batches of about `batch_len` values.
+    pub(crate) fn for_batches_of(empty: Counts, batch_len: usize) -> Self {
         if batch_len <= SHORT_LOG_VALUES / 4 {
-            SharedCounts::with_log::<SHORT_LOG_VALUES>(Counts::new(shape))
+            SharedCounts::with_log::<SHORT_LOG_VALUES>(empty)
         } else {
-            SharedCounts::sized_for(Counts::new(shape), batch_len)
+            SharedCounts::sized_for(empty, batch_len)
         }
     }
 
@@ -121,15 +121,14 @@ impl SharedCounts {
         2 * size_of::<usize>() + size_of_val(&*self.inner) + self.inner.counts.heap_bytes()
     }
 
-    /// For each of the ascending `bounds`, the number of values in the buckets up to and including
-    /// the one that contains the bound.
+    /// Like [`Counts::cumulative`], without merging the log.
     pub fn cumulative(&self, bounds: &[u64]) -> impl Iterator<Item = u64> {
-        let shape = self.shape();
-        // The lower bound of each logged value's bucket.
+        let (shape, splits) = (self.shape(), self.inner.counts.splits());
+        // The lowest value that is counted like each logged one, so that merging changes no result.
         let mut lows = [0; LOG_VALUES];
         for (low, value) in lows.iter_mut().zip(self.logged_from(0)) {
-            let octave = shape.octave(value);
-            *low = value >> octave << octave;
+            let exceeded = splits.and_then(|splits| splits.exceeded_by(value));
+            *low = exceeded.map_or(shape.bucket_of(value).0, |split| split.bound + 1);
         }
         lows[..self.len].sort_unstable();
         let mut logged = 0;
@@ -379,7 +378,8 @@ mod tests {
         for round in 0..40 {
             let shape = Shape::new(1 + round % 2);
             // Each handle, with a plain histogram of the same values.
-            let mut handles = vec![(SharedCounts::for_batches_of(shape, 1), Counts::new(shape))];
+            let mut handles =
+                vec![(SharedCounts::for_batches_of(Counts::new(shape), 1), Counts::new(shape))];
             for _ in 0..100 {
                 // Pick the last handle half of the time, and otherwise a random one.
                 let index = handles.len() - 1 - (random(handles.len() as u64) * random(2)) as usize;
@@ -442,7 +442,7 @@ mod tests {
     #[test]
     fn a_histogram_with_few_values_has_no_buckets() {
         for first in 0..200 {
-            let mut counts = SharedCounts::for_batches_of(Shape::DEFAULT, 1);
+            let mut counts = SharedCounts::for_batches_of(Counts::new(Shape::DEFAULT), 1);
             for value in first..first + LOG_VALUES as u64 / 2 {
                 counts.record_all(&[value]);
             }

@@ -11,6 +11,7 @@
 use super::access::{Access, Target};
 use super::local::{LOCAL, current_buffer, leave};
 use crate::buffer::{buckets, journal, scalars};
+use crate::domain::domain;
 use crate::lease::Lease;
 use crate::limits::BATCH_VALUES;
 use crate::shared::change_gauge;
@@ -169,8 +170,13 @@ fn try_record_fast(buffer: ArenaPtr, slot: usize, value: u64, n: u64) -> bool {
 #[cold]
 #[inline(never)]
 extern "C" fn record_slow(slot: usize, value: u64, n: u64, state: u64) {
-    write(Update::Record { slot: slot as u32, value, n });
-    leave(current_buffer(), state);
+    let buffer = current_buffer();
+    // All values of a histogram can be near one bound, as timeouts are, so they get a short cut.
+    let descriptor = buckets::local_descriptor(buffer, slot);
+    if !buckets::try_record_split(buffer, descriptor, domain().splits(slot), value, n) {
+        write(Update::Record { slot: slot as u32, value, n });
+    }
+    leave(buffer, state);
 }
 
 /// Applies an update of any kind to the current buffer, which the thread has entered.

@@ -70,6 +70,8 @@ pub enum Site {
     /// Updating both the current and the saved counts of a histogram when another histogram is
     /// merged into it. After an incomplete cut, the next cut restores the saved counts.
     MergeSaved,
+    /// Making a drained bucket that has a split refuse values again.
+    CloseSplit,
     /// The extra flip by which a cut reaches a shared buffer that an earlier cut could not drain.
     SharedPending,
     /// Revoking a lease.
@@ -162,6 +164,8 @@ pub enum Site {
     ForkLeave,
     /// The release that opens the gate after a fork.
     ForkOpen,
+    /// The release by which a comparison of the clocks publishes its time after its lead.
+    ComparedAt,
 }
 
 #[cfg(tachometer_loom)]

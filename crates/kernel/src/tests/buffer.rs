@@ -2,9 +2,10 @@
 //! scalars, and the pool of buckets and exemplars. Each test creates its own arena.
 
 use super::Random;
+use crate::buffer::buckets::Scheme;
 use crate::buffer::exemplars::{self, TracedValue, magnitude};
 use crate::buffer::{Pool, ReadMode, buckets, journal, scalars};
-use crate::histogram::{Counts, Shape};
+use crate::histogram::{Counts, Shape, Splits};
 use crate::limits::MAX_HISTOGRAMS;
 use crate::storage::ArenaPtr;
 use crate::storage::arena::{Arena, Plan};
@@ -89,7 +90,8 @@ fn a_journal_of_any_capacity_behaves_like_a_bounded_queue() {
             }
             // Allocate buckets from the same pool. They must not overwrite the journal's entries.
             assert!(
-                arena.commit_pool(64 << 10) && buckets::record(pool, 1, Shape::DEFAULT, 900, 1)
+                arena.commit_pool(64 << 10)
+                    && buckets::record(pool, 1, Shape::DEFAULT.into(), 900, 1)
             );
             let (found, bytes) = entries(pool.buffer);
             assert!(found == queue);
@@ -156,10 +158,16 @@ fn only_marked_lines_of_scalars_are_read() {
 /// blocks and of values that were read.
 fn counts(pool: Pool<'_>, shape: Shape, read_mode: ReadMode) -> (Counts, (u64, u64)) {
     let mut counts = Counts::new(shape);
-    let read = buckets::read(pool, read_mode, &mut Vec::new(), |block| {
-        assert_eq!(block.slot, 3);
-        counts.add_block(block.lowest, block.buckets, block.sum, block.extremes, true);
-    });
+    let read = buckets::read(
+        pool,
+        read_mode,
+        |_| shape.into(),
+        &mut Vec::new(),
+        |block| {
+            assert_eq!(block.slot, 3);
+            counts.add_block(block.lowest, block.buckets, block.sum, block.extremes, true);
+        },
+    );
     (counts, read)
 }
 
@@ -179,7 +187,7 @@ fn dense_buckets_match_reference_counts_at_each_precision() {
                 let (mut expected, mut count) = (Counts::new(shape), 0);
                 for value in values {
                     let n = 1 + random.below(3) as u64;
-                    assert!(record(pool, 3, shape, value, n));
+                    assert!(record(pool, 3, shape.into(), value, n));
                     expected.record_n(value, n);
                     count += n;
                 }
@@ -188,6 +196,52 @@ fn dense_buckets_match_reference_counts_at_each_precision() {
                 assert_eq!(counts(pool, shape, ReadMode::Peek), (expected.clone(), (7, count)));
                 assert_eq!(counts(pool, shape, ReadMode::Drain), (expected, (7, count)));
                 assert_eq!(counts(pool, shape, ReadMode::Drain), (Counts::new(shape), (7, 0)));
+            }
+        }
+    }
+}
+
+#[test]
+fn dense_buckets_count_exactly_at_their_bounds() {
+    let mut random = Random(2);
+    for shape in [1, 2, 3].map(Shape::new) {
+        for record in [buckets::record, buckets::record_shared] {
+            // Several bounds share a bucket, and some are the first or the last value of theirs.
+            let bounds =
+                [0, 9, 4_096, 5_000, 5_001, 5_003, 5_119, 1 << 40, (1 << 40) + 7, u64::MAX - 2];
+            let splits = &*Box::leak(Box::new(Splits::new(shape, bounds.into())));
+            let (pool, scheme) = (pool(1 << 20), Scheme { shape, splits: Some(splits) });
+            // Later rounds reuse the blocks, and the short ones leave out some bounds.
+            for len in [300, 1, 300, 3, 3, 300] {
+                let mut near_a_bound = || {
+                    let bound = bounds[random.below(bounds.len())];
+                    bound.saturating_sub(2).saturating_add(random.below(5) as u64)
+                };
+                let values = Vec::from_iter((0..len).map(|_| near_a_bound()));
+                assert!(values.iter().all(|&value| record(pool, 3, scheme, value, 2)));
+                let up_to =
+                    |bound| 2 * values.iter().filter(|value| **value <= bound).count() as u64;
+                for read_mode in [ReadMode::Peek, ReadMode::Drain] {
+                    let mut counts = scheme.empty();
+                    buckets::read(
+                        pool,
+                        read_mode,
+                        |_| scheme,
+                        &mut Vec::new(),
+                        |block| {
+                            counts.add_block(
+                                block.lowest,
+                                block.buckets,
+                                block.sum,
+                                block.extremes,
+                                true,
+                            );
+                            block.pieces.iter().for_each(|piece| counts.add_piece(*piece));
+                        },
+                    );
+                    assert_eq!(Vec::from_iter(counts.cumulative(&bounds)), bounds.map(up_to));
+                    assert_eq!(counts.count(), 2 * len);
+                }
             }
         }
     }
@@ -205,7 +259,7 @@ fn the_fast_path_accepts_the_values_of_existing_blocks() {
         counts
     };
     // Allocates the block for the values from 512 to 1,023.
-    assert!(buckets::record(pool, 3, shape, 600, 1));
+    assert!(buckets::record(pool, 3, shape.into(), 600, 1));
     assert_eq!([0, 511, 1_024].map(|value| try_record(3, value, 1)), [false; 3]);
     assert!(!try_record(4, 600, 1) && try_record(3, 512, 1) && try_record(3, 1_023, 2));
     assert_eq!(counts(pool, shape, ReadMode::Drain).0, expected(&[600, 512, 1_023, 1_023]));
@@ -218,7 +272,7 @@ fn the_fast_path_accepts_the_values_of_existing_blocks() {
 fn a_32_bit_count_rejects_values_once_it_is_full() {
     // While a count is below 2³¹, it accepts any weight of up to 2³¹.
     let (pool, shape, max) = (pool(1 << 16), Shape::DEFAULT, 1 << 31);
-    let record = |value, n| buckets::record(pool, 3, shape, value, n);
+    let record = |value, n| buckets::record(pool, 3, shape.into(), value, n);
     assert!(!record(100, max + 1) && record(101, max - 1) && record(101, max));
     assert!(!record(101, 1) && record(102, 1));
     let mut expected = Counts::new(shape);
@@ -230,12 +284,18 @@ fn a_32_bit_count_rejects_values_once_it_is_full() {
 #[test]
 fn a_pool_of_the_worst_case_size_is_exactly_enough() {
     for shape in [1, 2, 3].map(Shape::new) {
-        let pool = pool(buckets::worst_case_bytes(shape));
-        assert!((0..64).all(|position| buckets::record_shared(pool, 3, shape, 1 << position, 1)));
-        assert_eq!(pool.used_bytes(), buckets::worst_case_bytes(shape));
+        let pool = pool(buckets::worst_case_bytes(shape.into()));
+        assert!((0..64).all(|position| buckets::record_shared(
+            pool,
+            3,
+            shape.into(),
+            1 << position,
+            1
+        )));
+        assert_eq!(pool.used_bytes(), buckets::worst_case_bytes(shape.into()));
         assert!(!pool.take_exhausted());
-        assert!(!buckets::record(pool, 4, shape, 1, 1));
-        assert!(!buckets::record_shared(pool, 4, shape, 1, 1));
+        assert!(!buckets::record(pool, 4, shape.into(), 1, 1));
+        assert!(!buckets::record_shared(pool, 4, shape.into(), 1, 1));
         assert!(pool.take_exhausted() && !pool.take_exhausted());
     }
 }
@@ -243,10 +303,16 @@ fn a_pool_of_the_worst_case_size_is_exactly_enough() {
 #[test]
 fn a_cleared_pool_is_empty() {
     let (pool, shape) = (pool(1 << 16), Shape::DEFAULT);
-    assert!(buckets::record(pool, 4, shape, 9, 1) && buckets::record(pool, 3, shape, 1_023, 5));
+    assert!(
+        buckets::record(pool, 4, shape.into(), 9, 1)
+            && buckets::record(pool, 3, shape.into(), 1_023, 5)
+    );
     pool.clear();
     assert_eq!((pool.used_bytes(), counts(pool, shape, ReadMode::Peek).1), (0, (0, 0)));
-    assert!(buckets::record(pool, 3, shape, 9, 1) && buckets::record(pool, 3, shape, 1_000, 1));
+    assert!(
+        buckets::record(pool, 3, shape.into(), 9, 1)
+            && buckets::record(pool, 3, shape.into(), 1_000, 1)
+    );
     assert_eq!(counts(pool, shape, ReadMode::Peek).1, (2, 2));
 }
 

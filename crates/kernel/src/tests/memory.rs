@@ -159,7 +159,7 @@ fn the_shared_pool_grows_on_demand_and_counts_lost_values() {
     let mut sizes = Vec::new();
     for slot in 0..16 {
         for bit in 0..64 {
-            shared.record(1, slot, Shape::new(3), 1 << bit, 1);
+            shared.record(1, slot, Shape::new(3).into(), 1 << bit, 1);
         }
         sizes.push(shared.arena.committed_pool_bytes() >> 20);
         // Each histogram takes about 440 KiB, so nine fit in the pool.

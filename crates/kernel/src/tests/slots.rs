@@ -170,7 +170,8 @@ fn preparing_a_thread_commits_enough_of_the_shared_pool_for_the_worst_case() {
         assert_eq!(locks::setup().prepare_thread(), Ok(()));
         // The worst case includes the two reserved slots. A quarter is added as a margin, and then
         // another quarter for growth.
-        let worst = 100 * worst_case_bytes(Shape::new(3)) + 2 * worst_case_bytes(Shape::new(1));
+        let worst = 100 * worst_case_bytes(Shape::new(3).into())
+            + 2 * worst_case_bytes(Shape::new(1).into());
         let with_margin = worst + worst / 4;
         let committed_bytes = domain().shared().unwrap().arena.committed_pool_bytes();
         assert_eq!(committed_bytes, (with_margin + with_margin / 4).next_multiple_of(1 << 16));

@@ -1,6 +1,6 @@
 //! Adds and subtracts histograms, and checks that they are compatible.
 
-use super::{ExplicitBuckets, HistogramSnapshot};
+use super::{Explicit, ExplicitBuckets, HistogramSnapshot};
 use crate::definition::to_recorded_unit;
 use crate::histogram::HistogramExt as _;
 use crate::{Error, Unit};
@@ -41,7 +41,7 @@ impl HistogramSnapshot {
             self.unit = other.unit;
         }
 
-        if other.is_empty() && self.explicit.is_some() {
+        if other.is_empty() && self.has_explicit() {
             return Ok(());
         }
         if self.is_empty() {
@@ -49,10 +49,11 @@ impl HistogramSnapshot {
             self.counts = other.counts.clone();
             self.explicit.clone_from(&other.explicit);
         } else if let Some((left, right)) = self.explicit_pair(other) {
-            self.explicit = Some(left.plus(right));
+            self.explicit = Explicit::Stored(left.plus(right));
             self.counts.make_mut().merge(&other.counts.to_counts());
         } else if !other.is_empty() {
-            self.explicit = self.plus_at_common_bounds(other);
+            self.explicit =
+                self.plus_at_common_bounds(other).map_or(Explicit::None, Explicit::Stored);
             self.counts.make_mut().merge(&other.counts.to_counts());
         }
         Ok(())
@@ -110,9 +111,9 @@ impl HistogramSnapshot {
             let Some(added) = now.since(then) else { return Ok(self.clone()) };
             let added_hdr = self.counts.to_counts().since(&earlier.counts.to_counts());
             let counts = added_hdr.unwrap_or_else(|| Counts::new(self.precision.shape())).into();
-            return Ok(HistogramSnapshot { counts, explicit: Some(added), ..*self });
+            return Ok(HistogramSnapshot { counts, explicit: Explicit::Stored(added), ..*self });
         }
-        if self.explicit.is_some() || earlier.explicit.is_some() {
+        if self.has_explicit() || earlier.has_explicit() {
             // Different bounds mean that the series was replaced.
             return self.check_compatible(earlier).map(|()| self.clone());
         }
@@ -132,7 +133,7 @@ impl HistogramSnapshot {
         };
         let Some(added) = added else { return Ok(self.clone()) };
         let scale = if self.is_empty() { earlier.scale } else { self.scale };
-        Ok(HistogramSnapshot { scale, counts: added.into(), explicit: None, ..*self })
+        Ok(HistogramSnapshot { scale, counts: added.into(), explicit: Explicit::None, ..*self })
     }
 
     /// Returns the explicit buckets of both histograms, if they have the same bounds.

@@ -3,8 +3,26 @@
 use crate::definition::to_recorded_unit;
 use crate::{Precision, Unit};
 use std::borrow::Cow;
-use std::sync::Arc;
-use tachometer_kernel::histogram::Counts;
+use std::sync::{Arc, OnceLock};
+use tachometer_kernel::histogram::{Counts, SharedCounts, Splits};
+
+/// Where a histogram's explicit buckets come from.
+#[derive(Clone, Debug)]
+pub(super) enum Explicit {
+    /// It is not a float histogram.
+    None,
+    Stored(ExplicitBuckets),
+    /// From its HDR buckets, which are exact at these bounds. Most snapshots are never exported, so
+    /// the counts are computed when they are first read.
+    Derived(&'static [f64], OnceLock<Box<ExplicitBuckets>>),
+}
+
+impl Explicit {
+    #[inline]
+    pub(super) fn stored(&self) -> Option<&ExplicitBuckets> {
+        if let Explicit::Stored(explicit) = self { Some(explicit) } else { None }
+    }
+}
 
 /// The exact bucket counts and the sum of a [`Kind::FloatHistogram`](crate::Kind::FloatHistogram),
 /// in the exported unit.
@@ -39,6 +57,16 @@ impl ExplicitBuckets {
     ) -> Self {
         assert_eq!(bounds.len(), cumulative.len(), "each bound has one count");
         ExplicitBuckets { bounds, cumulative, count, sum }
+    }
+
+    /// Computes the buckets from `counts` of `unit`, whose splits are those of `bounds`.
+    pub(super) fn derive(bounds: &'static [f64], counts: &SharedCounts, unit: Unit) -> Self {
+        let recorded = counts.parts().0.splits().map_or(&[][..], Splits::bounds);
+        let at_bounds = counts.cumulative(recorded).zip(bounds);
+        // A negative bound is recorded as zero, but does not include that value.
+        let cumulative = at_bounds.map(|(count, bound)| if *bound < 0.0 { 0 } else { count });
+        let sum = counts.sum() as f64 / unit.divisor() as f64;
+        ExplicitBuckets::new(bounds.into(), cumulative.collect(), counts.count(), sum)
     }
 
     /// Returns the inclusive upper bounds in ascending order, without `+Inf`.

@@ -2,15 +2,18 @@
 
 use super::HistogramSnapshot;
 use crate::histogram::HistogramExt as _;
-use crate::histogram::parts::HistogramCells;
+use crate::histogram::parts::{HistogramCells, bucket_count_of};
 use std::sync::Arc;
-use tachometer_kernel::histogram::{LOG_VALUES, Shape};
+use tachometer_kernel::histogram::{LOG_VALUES, Piece, Shape};
 
 /// The observations that were added to a histogram's HDR buckets between two points in time.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct BucketDelta {
     /// The ordinal and the increase of each bucket whose count rose, in ascending order. An
     /// *ordinal* is a bucket's index among all buckets of the histogram.
+    ///
+    /// The [pieces](Piece) of an integer histogram follow its buckets, which count the same values.
+    /// Each is numbered by the histogram's number of buckets plus the index of its split.
     pub buckets: Vec<(u32, u64)>,
     /// The sum of the added values. It wraps modulo 2¹²⁸, because a histogram's sum can decrease
     /// after an [incomplete](super::Snapshot::is_complete) snapshot.
@@ -38,7 +41,9 @@ impl BucketDelta {
     pub fn whole(histogram: &HistogramSnapshot) -> BucketDelta {
         let counts = histogram.counts().to_counts();
         let buckets = HistogramCells(&counts).ordinals().map(|(ordinal, n)| (ordinal as u32, n));
-        BucketDelta { buckets: buckets.collect(), sum: counts.sum() }
+        let mut buckets = buckets.collect();
+        append_pieces(histogram, counts.pieces().iter().copied(), &mut buckets);
+        BucketDelta { buckets, sum: counts.sum() }
     }
 
     /// Sets the delta to the difference between `later` and `earlier`. If any count decreased, sets
@@ -69,9 +74,14 @@ fn append_increases(
     // values, no buckets need to be compared.
     if let Some(values) = later.counts().logged_since(earlier.counts()) {
         append_values(shape, values.clone(), buckets);
+        if let Some(splits) = later.counts().parts().0.splits() {
+            let exceeded = values.clone().filter_map(|value| splits.exceeded_by(value));
+            append_pieces(later, exceeded.map(|above| Piece { above, count: 1 }), buckets);
+        }
         return Some(values.map(u128::from).sum());
     }
 
+    let histogram = later;
     let later = later.counts().to_counts();
     let earlier = earlier.counts().to_counts();
     let mut earlier_octaves = earlier.octaves().peekable();
@@ -94,9 +104,30 @@ fn append_increases(
             }
         }
     }
+    append_pieces(histogram, later.pieces_since(&earlier), buckets);
     // An octave that `earlier` has and `later` lacks also indicates a reset.
     let was_reset = has_decreased || earlier_octaves.next().is_some();
     (!was_reset).then(|| later.sum().wrapping_sub(earlier.sum()))
+}
+
+/// Appends `pieces` of `histogram`, which may repeat, in ascending order. A float histogram needs
+/// none, because its exact counts are stored.
+fn append_pieces(
+    histogram: &HistogramSnapshot,
+    pieces: impl Iterator<Item = Piece>,
+    buckets: &mut Vec<(u32, u64)>,
+) {
+    if histogram.has_explicit() {
+        return;
+    }
+    let (start, first) = (buckets.len(), bucket_count_of(histogram.precision()) as u32);
+    for Piece { above, count } in pieces {
+        let number = first + above.index;
+        match buckets[start..].binary_search_by_key(&number, |entry| entry.0) {
+            Ok(index) => buckets[start + index].1 = buckets[start + index].1.saturating_add(count),
+            Err(index) => buckets.insert(start + index, (number, count)),
+        }
+    }
 }
 
 /// Appends the ordinal and the count of each bucket that holds any of `values`, in ascending order.
@@ -135,8 +166,8 @@ fn append_values(shape: Shape, values: impl Iterator<Item = u64>, buckets: &mut 
 #[derive(Debug, Default)]
 pub struct BucketDeltas {
     /// One word for each bucket that rose, with the ordinal in its upper half and the increase in
-    /// its lower half. If the increase does not fit in 16 bits, the lower half is zero and the next
-    /// two words hold the increase.
+    /// its lower half. If either does not fit, the word is zero, and the next three words hold the
+    /// ordinal and the increase.
     words: Vec<u32>,
     /// One entry for each histogram, by its index in the snapshot.
     entries: Vec<DeltaEntry>,
@@ -176,10 +207,9 @@ impl BucketDeltas {
         self.buckets.clear();
         let Some(sum) = append_increases(now, before, &mut self.buckets) else { return };
         for &(ordinal, count) in &self.buckets {
-            debug_assert!(ordinal <= 0xFFFF, "no precision has more buckets");
-            match u16::try_from(count) {
-                Ok(count @ 1..) => self.words.push(ordinal << 16 | u32::from(count)),
-                _ => self.words.extend([ordinal << 16, (count >> 32) as u32, count as u32]),
+            match (ordinal, count) {
+                (..=0xFFFF, 1..=0xFFFF) => self.words.push(ordinal << 16 | count as u32),
+                _ => self.words.extend([0, ordinal, (count >> 32) as u32, count as u32]),
             }
         }
         let earlier_address = Arc::as_ptr(before).addr();
@@ -203,11 +233,13 @@ impl BucketDeltas {
         delta.buckets.clear();
         let mut words = self.words[begin..entry.end].iter().copied();
         while let Some(word) = words.next() {
-            let count = match word & 0xFFFF {
-                0 => words.by_ref().take(2).fold(0, |high, low| high << 32 | u64::from(low)),
-                count => count.into(),
-            };
-            delta.buckets.push((word >> 16, count));
+            delta.buckets.push(match word {
+                0 => (
+                    words.next().unwrap_or_default(),
+                    words.by_ref().take(2).fold(0, |high, low| high << 32 | u64::from(low)),
+                ),
+                _ => (word >> 16, u64::from(word & 0xFFFF)),
+            });
         }
         delta.sum = entry.sum;
         true

@@ -339,7 +339,9 @@ fn received_bucket_lists_beyond_the_limit_are_replaced_by_the_default_bounds() {
         }
         // A list that was already received keeps its one bound. A list beyond the limit is replaced
         // by the default bounds. Both also have the `+Inf` bucket.
-        for (bound, expected) in [(limit - 1, 1), (limit, Buckets::COUNT.len())] {
+        for (bound, expected) in
+            [(limit - 1, 1), (limit, Buckets::Auto.bounds(tachometer::Unit::None).len())]
+        {
             let fixture = Fixture::new();
             *FakeTarget::new(&fixture, "a", every(1)).0.lock().unwrap() = Some(samples(bound));
             fixture.advance(0);

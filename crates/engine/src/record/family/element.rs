@@ -3,7 +3,6 @@
 use crate::record::float::cells::ExactBuckets;
 use crate::record::float::series::{FloatHandle, FloatSeries};
 use crate::record::handle::RawHandle;
-use crate::record::timing::TimingStorage;
 use crate::registry::SlotGuard;
 use crate::{
     Counter, FloatCounter, FloatHistogram, Gauge, Histogram, IntGauge, IntHistogram, Kind, Timing,
@@ -19,9 +18,10 @@ use tachometer_kernel::slots::SINK;
 )]
 pub trait Element: Sized + 'static {
     const SERIES_KIND: Kind;
-    /// Whether the series are [`Timing`]s, whose kind is that of a float histogram if they have
-    /// buckets.
+    /// Whether the series are [`Timing`]s.
     const IS_TIMING: bool = false;
+    /// Whether the series are [`IntHistogram`]s.
+    const IS_WHOLE: bool = false;
 
     fn from_series(series: FoundSeries) -> Self;
 }
@@ -64,9 +64,10 @@ impl FoundSeries {
 }
 
 macro_rules! elements {
-    ($($handle:ident: $kind:ident, |$series:ident| $make:expr;)+) => {$(
+    ($($handle:ident: $kind:ident $($flag:ident)?, |$series:ident| $make:expr;)+) => {$(
         impl Element for $handle {
             const SERIES_KIND: Kind = Kind::$kind;
+            $(const $flag: bool = true;)?
 
             #[inline]
             fn from_series($series: FoundSeries) -> Self {
@@ -82,21 +83,8 @@ elements! {
     Gauge: Gauge, |series| Gauge::from_raw(series.into_raw(Kind::Gauge));
     IntGauge: Gauge, |series| IntGauge(Gauge::from_series(series));
     Histogram: Histogram, |series| Histogram::from_raw(series.into_raw(Kind::Histogram));
+    Timing: Histogram IS_TIMING, |series| Timing(Histogram::from_series(series));
     FloatCounter: FloatCounter, |series| FloatCounter { raw: series.into_float_counter() };
     FloatHistogram: FloatHistogram, |series| FloatHistogram(series.into_float());
-    IntHistogram: FloatHistogram, |series| IntHistogram(series.into_float());
-}
-
-impl Element for Timing {
-    const SERIES_KIND: Kind = Kind::Histogram;
-    const IS_TIMING: bool = true;
-
-    #[inline]
-    fn from_series(series: FoundSeries) -> Self {
-        let kind = series.guard.as_ref().map(|guard| guard.definition().kind);
-        Timing(match kind {
-            Some(Kind::FloatHistogram) => TimingStorage::Exact(FloatHistogram::from_series(series)),
-            _ => TimingStorage::Nanoseconds(Histogram::from_series(series)),
-        })
-    }
+    IntHistogram: FloatHistogram IS_WHOLE, |series| IntHistogram(series.into_float());
 }

@@ -7,7 +7,6 @@ use super::table::SeriesTable;
 use crate::options::{Encoding, Options};
 use crate::record::ignored::{IgnoredSetters, Setter};
 use crate::record::late::Late;
-use crate::record::timing::timing_kind;
 use crate::registry::Registry;
 use crate::registry::dynamic::{DynamicFamily, Purpose};
 use crate::time::clock;
@@ -23,6 +22,7 @@ use tachometer_model::definition::DefinitionExt as _;
 pub(super) struct FamilyType {
     kind: Kind,
     is_timing: bool,
+    is_whole: bool,
     encodings: &'static [Encoding],
     /// `None` if there can be any number of labels.
     label_count: Option<usize>,
@@ -35,6 +35,7 @@ impl FamilyType {
         FamilyType {
             kind: M::SERIES_KIND,
             is_timing: M::IS_TIMING,
+            is_whole: M::IS_WHOLE,
             encodings: L::ENCODINGS,
             label_count: L::COUNT,
             starts_at_zero: L::STARTS_AT_ZERO,
@@ -43,7 +44,11 @@ impl FamilyType {
 
     /// Returns the kind of the series, and makes the unit in `options` match it.
     fn kind(self, options: &mut Options) -> Kind {
-        if self.is_timing { timing_kind(options) } else { self.kind }
+        options.is_whole = self.is_whole;
+        if self.is_timing {
+            options.set_timing();
+        }
+        self.kind
     }
 
     pub(super) fn register(

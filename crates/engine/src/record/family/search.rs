@@ -159,7 +159,7 @@ impl<M: Element, K: Key> Record for Search<'_, M, K> {
         let nanoseconds = Storage::Hdr(DurationScale::NANOSECONDS);
         let buckets = || self.table.and_then(|table| table.buckets);
         match M::SERIES_KIND {
-            Kind::Histogram if M::IS_TIMING => buckets().map_or(nanoseconds, Storage::Exact),
+            Kind::Histogram if M::IS_TIMING => nanoseconds,
             Kind::Histogram => {
                 self.table.map_or(nanoseconds, |table| Storage::Hdr(table.family.scale))
             }

@@ -9,11 +9,11 @@ use crate::{Error, FloatCounter, Kind};
 
 /// Defines what each handle that wraps a [`FloatHandle`] has beside the methods of its kind.
 macro_rules! float_handle {
-    () => {
+    (is_whole: $is_whole:literal) => {
         /// Creates a handle for use in a `static`, with the given inclusive upper bounds; see
         /// [`Counter::new`](crate::Counter::new).
         pub const fn new(name: &'static str, help: &'static str, bounds: &'static [f64]) -> Self {
-            Self(FloatHandle::declared(Declaration { name, help, bounds }))
+            Self(FloatHandle::declared(Declaration { name, help, bounds, is_whole: $is_whole }))
         }
 
         /// Registers a `static` handle immediately, so that its series is exported before its
@@ -67,7 +67,7 @@ macro_rules! float_handle {
 pub struct FloatHistogram(pub(crate) FloatHandle);
 
 impl FloatHistogram {
-    float_handle!();
+    float_handle!(is_whole: false);
     float_histogram_methods!([&] &Self, use<>);
 }
 
@@ -85,8 +85,8 @@ impl TimerTarget for &FloatHistogram {
 
 /// A [`FloatHistogram`] that takes any primitive integer, without a cast.
 ///
-/// The count at each bound is exact. A [`Histogram`](crate::Histogram) records faster and needs no
-/// bounds, but can count a value that is just above a bound as below it.
+/// Snapshots have its values in whole units. A [`Histogram`](crate::Histogram) records faster and
+/// needs no bounds, but takes no negative values.
 ///
 /// ```
 /// use tachometer::IntHistogram;
@@ -99,7 +99,7 @@ impl TimerTarget for &FloatHistogram {
 pub struct IntHistogram(pub(crate) FloatHandle);
 
 impl IntHistogram {
-    float_handle!();
+    float_handle!(is_whole: true);
     int_histogram_methods!([&]);
 }
 

@@ -37,7 +37,8 @@ impl MetricBuilder<'_> {
     /// # Errors
     /// See [`MetricBuilder::float_histogram`].
     #[inline]
-    pub fn int_histogram(self, bounds: &[f64]) -> Result<IntHistogram, Error> {
+    pub fn int_histogram(mut self, bounds: &[f64]) -> Result<IntHistogram, Error> {
+        self.options.is_whole = true;
         Ok(IntHistogram(self.float_histogram(bounds)?.0))
     }
 
@@ -50,7 +51,8 @@ impl MetricBuilder<'_> {
 
     /// Like [`MetricBuilder::declared_float_histogram`], for a histogram that takes integers.
     #[inline]
-    pub(crate) fn declared_int_histogram(self) -> Result<IntHistogram, Error> {
+    pub(crate) fn declared_int_histogram(mut self) -> Result<IntHistogram, Error> {
+        self.options.is_whole = true;
         Ok(IntHistogram(self.declared_float_histogram()?.0))
     }
 
@@ -84,10 +86,11 @@ impl MetricBuilder<'_> {
     /// `buckets` setting. This method resets that setting, because `check_float_settings` accepts
     /// only `Buckets::Auto`.
     pub(crate) fn take_bounds(&mut self) -> &'static [f64] {
-        match (std::mem::replace(&mut self.options.buckets, Buckets::Auto), self.options.unit) {
-            (Buckets::Auto, Unit::Seconds) => Buckets::LATENCY,
-            (Buckets::Auto, Unit::None | Unit::Ratio) => Buckets::FRACTION,
-            (buckets, unit) => buckets.bounds(unit),
-        }
+        let unit = match self.options.unit {
+            Unit::Seconds => Unit::Nanoseconds,
+            Unit::None | Unit::Ratio if !self.options.is_whole => Unit::Billionths,
+            unit => unit,
+        };
+        std::mem::replace(&mut self.options.buckets, Buckets::Auto).bounds(unit)
     }
 }

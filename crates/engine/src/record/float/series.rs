@@ -105,6 +105,8 @@ pub(super) struct Declaration {
     pub(super) name: &'static str,
     pub(super) help: &'static str,
     pub(super) bounds: &'static [f64],
+    /// Whether the handle takes only integers.
+    pub(super) is_whole: bool,
 }
 
 impl Declaration {
@@ -114,7 +116,8 @@ impl Declaration {
         let registry = Registry::global();
         // Another thread can unregister the series before it is pinned.
         loop {
-            let metric = registry.metric(self.name, self.help);
+            let mut metric = registry.metric(self.name, self.help);
+            metric.options.is_whole = self.is_whole;
             let guard = register_slot(metric.with_bounds(self.bounds)?, Kind::FloatHistogram)?;
             if registry.pin(&guard) {
                 return Ok(guard);

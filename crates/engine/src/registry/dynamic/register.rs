@@ -13,7 +13,7 @@ use crate::registry::family::DynamicFamilyEntry;
 use crate::registry::registration::Flag;
 use crate::registry::scope::Scope;
 use crate::registry::{Registry, SlotGuard, Tables};
-use crate::{Definition, Error, Kind};
+use crate::{Buckets, Definition, Error, Kind, Unit};
 use once_cell::race::OnceBox;
 use std::fmt::Debug;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
@@ -34,11 +34,23 @@ impl Options {
         help: impl Into<String>,
     ) -> Definition {
         let (name, help) = (name.into(), help.into());
-        let precision = registry.precision_of(kind, &name, self.precision);
-        if kind == Kind::FloatHistogram {
+        // Explicit bounds follow the settings of a float histogram, which they are exported as.
+        let is_explicit = kind == Kind::Histogram && matches!(self.buckets, Buckets::Explicit(_));
+        let exported_kind = if is_explicit { Kind::FloatHistogram } else { kind };
+        let precision = registry.precision_of(exported_kind, &name, self.precision);
+        if exported_kind == Kind::FloatHistogram {
             let configured = configured_float_buckets(registry, &name);
             let bounds = configured.unwrap_or(self.buckets).bounds(self.unit);
-            return Definition { precision, ..explicit_definition(&name, &help, bounds) };
+            let float = Definition { precision, ..explicit_definition(&name, &help, bounds) };
+            if is_explicit {
+                return Definition {
+                    kind,
+                    unit: self.unit,
+                    buckets: Buckets::Explicit(bounds),
+                    ..float
+                };
+            }
+            return if self.is_whole { Definition { unit: Unit::None, ..float } } else { float };
         }
         let configured =
             if kind == Kind::Histogram { configured_buckets(registry, &name) } else { None };

@@ -147,9 +147,10 @@ impl<'a> Reader<'a> {
         let Some((name, family)) = entries_after(&tables.families, last).next() else {
             return false;
         };
-        let paired_definition = tables.paired_histograms.get(name).and_then(Option::as_ref);
-        self.current = Some((Cursor::new(family.definition.clone()), paired_definition.is_some()));
-        let definition = paired_definition.unwrap_or(&family.definition).clone();
+        let converted = tables.converted_histograms.get(name).and_then(Option::as_ref);
+        let has_durations = converted.is_some_and(|it| it.kind == family.definition.kind);
+        self.current = Some((Cursor::new(family.definition.clone()), has_durations));
+        let definition = converted.unwrap_or(&family.definition).clone();
         let len = family.series.len();
         drop(tables);
         self.families.push((definition, Vec::with_capacity(len)));

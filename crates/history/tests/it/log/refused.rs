@@ -54,14 +54,14 @@ fn a_later_format_version_is_rejected_and_left_unchanged() {
     flush(&history);
     drop(history);
     let (path, mut bytes) = segments(&dir.log()).remove(0);
-    // Set the header's format version to 4, and update the checksum that covers it.
-    bytes[8] = 4;
+    // Set the header's format version to 5, and update the checksum that covers it.
+    bytes[8] = 5;
     let mut crc = flate2::Crc::new();
     crc.update(&bytes[..12]);
     bytes[12..16].copy_from_slice(&crc.sum().to_le_bytes());
     std::fs::write(&path, &bytes).unwrap();
     let error = start_error(&dir.log());
-    assert!(error.contains("version 4") && error.contains("upgrade the program"), "{error}");
+    assert!(error.contains("version 5") && error.contains("upgrade the program"), "{error}");
     assert_eq!(std::fs::read(&path).unwrap(), bytes);
 }
 

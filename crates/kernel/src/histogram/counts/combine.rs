@@ -10,6 +10,9 @@ impl Counts {
         for octave in other.octaves() {
             self.add(octave.index, octave.cells.non_empty(), octave.sum);
         }
+        for &piece in &other.pieces {
+            self.add_piece(piece);
+        }
         self.extremes.widen(other.extremes);
         self.cap_if_saturated();
     }
@@ -24,7 +27,8 @@ impl Counts {
         if earlier.octaves().any(|octave| self.octave(octave.index).is_none()) {
             return None;
         }
-        let mut added = Counts::new(self.shape);
+        let pieces = self.pieces_since(earlier).collect();
+        let mut added = Counts { splits: self.splits, pieces, ..Counts::new(self.shape) };
         // The index and the increase of each bucket that grew in the current octave.
         let mut increases = Vec::new();
         for now in self.octaves() {

@@ -20,6 +20,11 @@ impl Counts {
             }
             return;
         }
+        if self.splits.is_some() {
+            for &value in values {
+                self.count_in_piece(value, 1);
+            }
+        }
         loop {
             let Counts { shape, entries, extremes, cells, .. } = self;
             let recorded = any_width!(CellVec, cells, cells => {
@@ -28,9 +33,9 @@ impl Counts {
             self.count += recorded as u64;
             self.sum = self.entries.iter().map(|entry| entry.sum).sum();
             let Some((&value, rest)) = values[recorded..].split_first() else { return };
-            // This value needs a new octave, or else wider counts, which `record_n` allocates.
+            // This value needs a new octave, or else wider counts, which this allocates.
             self.insert_octaves_for(&values[recorded..]);
-            self.record_n(value, 1);
+            self.count_in_bucket(value, 1);
             values = rest;
         }
     }
@@ -58,9 +63,13 @@ impl Counts {
 
     /// Records `value` `n` times.
     pub fn record_n(&mut self, value: u64, n: u64) {
-        if n == 0 {
-            return;
+        if n > 0 {
+            self.count_in_piece(value, n);
+            self.count_in_bucket(value, n);
         }
+    }
+
+    fn count_in_bucket(&mut self, value: u64, n: u64) {
         let (octave, index) = self.shape.locate(value);
         self.add(octave, [(index, n)], u128::from(value) * u128::from(n));
         self.extremes.widen(Extremes::new(value, value));

@@ -69,6 +69,7 @@ impl Fixture {
 pub fn register_long_text(registry: &Registry, megabytes: usize) {
     for number in 0..52 * megabytes {
         let metric = registry.metric("sizes", "Sizes.").label("part", (number % 2).to_string());
+        let metric = metric.buckets(tachometer::Buckets::Compact);
         let histogram = metric.label("text", format!("{:01000}", number / 2)).histogram().unwrap();
         histogram.record_with_exemplar(number as u64, [1; 16], [2; 8]);
     }

@@ -11,8 +11,19 @@
 //! ```
 //!
 //! The lead and the state share one word, so any thread can compare, and none waits for another.
+//!
+//! # Correctness
+//!
+//! *A frozen lead is a good one, and never changes.* Only a lead that has passed a comparison is
+//! stored, by a compare-and-swap from a value that has not failed.
+//!
+//! *A sound counter does not fail.* The tolerance must cover the time since the lead was measured. A
+//! comparison stores its lead before it releases its time, and acquires the time before it loads the
+//! lead. So the time is never newer than the lead, and an older one only widens the tolerance.
 
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use crate::sync::AtomicU64;
+use crate::sync::Ordering::{Acquire, Relaxed, Release};
+use crate::sync::weaken::{Site, order};
 
 /// The lead may change by the time since the last comparison divided by this, because a time daemon
 /// can slew the system clock. chrony does so by up to a twelfth.
@@ -27,7 +38,7 @@ const TRUSTED: u64 = 1;
 
 /// Why timers have stopped using the counter.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) enum Failure {
+pub enum Failure {
     /// It has jumped or was reset, as it can when a machine is suspended or migrates.
     Jumped = 2,
     /// The operating system has found it unstable.
@@ -36,39 +47,45 @@ pub(crate) enum Failure {
 
 /// A simultaneous reading of both clocks.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Reading {
-    pub(super) counter: u64,
-    pub(super) system_ns: u64,
+pub struct Reading {
+    /// The CPU's counter, in ticks.
+    pub counter: u64,
+    /// The system's monotonic clock.
+    pub system_ns: u64,
 }
 
-/// The relation of the two clocks. Its atomics are relaxed, because they publish no other data.
-pub(super) struct Timeline {
+/// The relation of the two clocks.
+#[derive(Debug, Default)]
+pub struct Timeline {
     /// Nanoseconds per tick, times 2³². It is set once, because the lead depends on it.
     rate: AtomicU64,
     /// The counter minus the system clock in nanoseconds, with the [`STATE`] in its lowest bits.
     lead: AtomicU64,
-    /// The system clock at the last comparison. An older value only widens the tolerance.
+    /// The system clock at the last comparison.
     compared_at_ns: AtomicU64,
 }
 
 impl Timeline {
-    pub(super) const fn new() -> Timeline {
+    /// Creates a timeline without a rate, for a `static`.
+    #[cfg(not(tachometer_loom))]
+    pub const fn new() -> Timeline {
         let (rate, lead) = (AtomicU64::new(0), AtomicU64::new(UNCHECKED));
         Timeline { rate, lead, compared_at_ns: AtomicU64::new(0) }
     }
 
     /// Sets the rate, unless it is set already. This must precede any comparison.
-    pub(super) fn set_rate(&self, rate: u64) {
+    pub fn set_rate(&self, rate: u64) {
         let _ = self.rate.compare_exchange(0, rate, Relaxed, Relaxed);
     }
 
-    pub(super) fn rate(&self) -> u64 {
+    /// Nanoseconds per tick, times 2³², or zero before it is set.
+    pub fn rate(&self) -> u64 {
         self.rate.load(Relaxed)
     }
 
     /// Compares the clocks, and returns the counter if it can still be trusted.
-    pub(super) fn compare(&self, read: impl FnOnce() -> Reading) -> Option<u64> {
-        let (compared_at_ns, last) = (self.compared_at_ns.load(Relaxed), self.lead.load(Relaxed));
+    pub fn compare(&self, read: impl FnOnce() -> Reading) -> Option<u64> {
+        let (compared_at_ns, last) = (self.compared_at_ns.load(Acquire), self.lead.load(Relaxed));
         if last & STATE > TRUSTED {
             return None;
         }
@@ -82,30 +99,31 @@ impl Timeline {
         }
         // This fails if another thread has compared the clocks meanwhile, or has frozen the lead.
         if self.lead.compare_exchange(last, lead, Relaxed, Relaxed).is_ok() {
-            self.compared_at_ns.store(system_ns, Relaxed);
+            self.compared_at_ns.store(system_ns, order(Site::ComparedAt, Release));
         }
         Some(counter)
     }
 
     /// Freezes the lead of the last comparison, unless the counter has failed before.
-    pub(super) fn fail(&self, failure: Failure) {
+    pub fn fail(&self, failure: Failure) {
         let freeze = |lead| (lead & STATE == TRUSTED).then_some(lead & !STATE | failure as u64);
         let _ = self.lead.fetch_update(Relaxed, Relaxed, freeze);
     }
 
-    pub(super) fn failure(&self) -> Option<Failure> {
+    /// Why the counter has failed, if it has.
+    pub fn failure(&self) -> Option<Failure> {
         let state = self.lead.load(Relaxed) & STATE;
         [Failure::Jumped, Failure::Dropped].into_iter().find(|failure| *failure as u64 == state)
     }
 
     /// Returns what a sound counter would show when the system clock shows `system_ns`.
-    pub(super) fn ticks_at(&self, system_ns: u64) -> u64 {
+    pub fn ticks_at(&self, system_ns: u64) -> u64 {
         let counter_ns = system_ns.wrapping_add(self.lead.load(Relaxed));
         ((u128::from(counter_ns) << 32) / u128::from(self.rate().max(1))) as u64
     }
 }
 
-#[cfg(test)]
+#[cfg(all(test, not(tachometer_loom)))]
 mod tests {
     use super::*;
 
@@ -182,5 +200,23 @@ mod tests {
         machine.timeline.fail(Failure::Dropped);
         let after = machine.stamp_after(1);
         assert_eq!(machine.micros(last, after), 1_000_000);
+    }
+
+    #[test]
+    fn threads_that_compare_at_once_find_no_failure_in_a_slewed_clock() {
+        const COMPARISONS: u64 = if cfg!(miri) { 100 } else { 200_000 };
+        let (timeline, seconds) = (Timeline::new(), AtomicU64::new(0));
+        timeline.set_rate(1 << 32);
+        // Each reading is a second later, and the counter gains a twelfth.
+        let read = || {
+            let system_ns = SECOND_NS * seconds.fetch_add(1, Relaxed);
+            Reading { counter: system_ns + system_ns / 12, system_ns }
+        };
+        std::thread::scope(|scope| {
+            for _ in 0..2 {
+                scope.spawn(|| (0..COMPARISONS).all(|_| timeline.compare(read).is_some()));
+            }
+        });
+        assert_eq!((timeline.failure(), seconds.load(Relaxed)), (None, 2 * COMPARISONS));
     }
 }
