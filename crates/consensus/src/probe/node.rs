@@ -1,22 +1,20 @@
 //! The writer that a consensus loop calls.
 //!
 //! This file has the [`Node`]'s clock, its ticks and what holds it up. Each submodule has the calls
-//! about one subject, with its part of the state.
+//! about one subject, and `state` has the fields that they share.
 
 mod cluster;
 mod entries;
 mod log;
 mod peers;
+mod state;
 
 #[cfg(feature = "raft-base")]
 pub(crate) use cluster::Leaderless;
-pub use cluster::Role;
 pub use peers::Request;
+pub use state::Role;
 
-use self::cluster::ClusterState;
-use self::entries::Entries;
-use self::log::Log;
-use self::peers::PeerState;
+use self::state::{ClusterState, Entries, Log, PeerState};
 use super::accounting::{Blocker, LoopTime};
 use super::collector::{Running, Shared};
 use crate::primitives::watchdog::{Expectation, paused};

@@ -1,32 +1,18 @@
 //! A node's role and its group's membership, and the elections and changes that they imply.
 
 use super::Node;
-use super::peers::PeerState;
+use super::state::{PeerState, Role};
 use crate::probe::collector::State;
-use crate::replica::members::{Roles, count_changes};
 #[cfg(feature = "raft-base")]
-use crate::{replica::members::MAX_UNLISTED, time::now};
+use crate::replica::members::MAX_UNLISTED;
+use crate::replica::members::count_changes;
+#[cfg(feature = "raft-base")]
+use crate::time::now;
 use std::collections::BTreeSet;
 #[cfg(feature = "raft-base")]
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use tachometer_catalogue::raft::NodeState;
-
-/// What a node does in its term.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Role {
-    /// The node leads.
-    Leader,
-    /// The node follows the leader with this ID.
-    Follower(u64),
-    /// The node knows no leader.
-    Leaderless,
-    /// The node knows no leader, and tests whether it could win an election.
-    PreCandidate,
-    /// The node asks for votes.
-    Candidate,
-}
 
 /// What a node does while it has no leader.
 #[cfg(feature = "raft-base")]
@@ -38,51 +24,6 @@ pub(crate) enum Leaderless {
     Campaigning,
     /// Its election has failed, and it cannot campaign because it is no voter.
     Waiting,
-}
-
-/// The node's role and its group's membership, as the loop has last reported them.
-pub(super) struct ClusterState {
-    pub(super) id: u64,
-    /// The term and the role, once they are reported.
-    role: Option<(u64, Role)>,
-    /// `None` until the membership is reported.
-    roles: Option<Roles<u64>>,
-    voter_sets: Vec<BTreeSet<u64>>,
-    accepts_proposals: bool,
-    /// After how many ticks without a response a peer is down, if ticks decide that.
-    pub(super) peer_timeout: Option<u64>,
-    /// Whether the loop has run without the probe's calls, and has not reported a tick yet.
-    is_bypassed: bool,
-    /// Whether the next tick has to call [`Node::publish_cluster_state`].
-    pub(super) is_stale: bool,
-}
-
-impl ClusterState {
-    pub fn new(id: u64) -> ClusterState {
-        let (role, roles, voter_sets, peer_timeout) = Default::default();
-        ClusterState {
-            id,
-            role,
-            roles,
-            voter_sets,
-            accepts_proposals: true,
-            peer_timeout,
-            is_bypassed: false,
-            is_stale: false,
-        }
-    }
-
-    pub fn lists(&self, id: u64) -> bool {
-        self.roles.as_ref().is_some_and(|roles| roles.contains_key(&id))
-    }
-
-    fn leader(&self) -> Option<u64> {
-        match self.role? {
-            (_, Role::Leader) => Some(self.id),
-            (_, Role::Follower(leader)) => Some(leader),
-            _ => None,
-        }
-    }
 }
 
 impl Node {

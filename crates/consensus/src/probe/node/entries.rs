@@ -1,50 +1,18 @@
 //! The entries that a node proposes, commits and applies.
 
+use super::state::Proposal;
 use super::{MAX_QUEUED, Node};
-use crate::primitives::queue::Queue;
 use crate::probe::accounting::Blocker;
 use crate::recording::link::charge_quorum_wait;
 use crate::recording::stages::Timing;
 use crate::series::Kind;
-use crate::time::{Instant, Span};
-use crate::timeline::LogWriter;
+use crate::time::Instant;
 use crate::timeline::progress::UNKNOWN;
-use std::collections::VecDeque;
 use std::ops::Range;
 use std::time::Duration;
 
 /// Proposals that are this close together are timed as one.
 const PROPOSAL_RESOLUTION_NS: u64 = 10_000;
-
-#[derive(Default)]
-#[repr(C)]
-pub(super) struct Entries {
-    /// The commit index plus one, or 0 before it is reported.
-    pub(super) committed_end: u64,
-    applied: u64,
-    /// The last index and the start of each apply in progress.
-    applies: Queue<(u64, Instant)>,
-    /// The proposals that are not applied yet.
-    proposals: VecDeque<Proposal>,
-    /// The time of the oldest proposal that has not been appended yet.
-    pub(super) unappended_since: Option<Instant>,
-    pub(super) log: LogWriter,
-}
-
-struct Proposal {
-    indexes: Range<u64>,
-    arrived: Instant,
-    /// The time of the proposal, and the total time that the log had been busy by then.
-    at: Instant,
-    log: Span,
-}
-
-impl Entries {
-    pub fn abandon_writes(&mut self) {
-        self.log.forget_from(0);
-        (self.proposals, self.unappended_since) = Default::default();
-    }
-}
 
 impl Node {
     /// On the probe's first start, leaves the entries up to `index` out of the count of commits.

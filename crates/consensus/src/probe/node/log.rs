@@ -1,46 +1,19 @@
 //! A node's log, with its appends, its snapshots and its purges.
 
+use super::state::{Append, Log};
 use super::{MAX_QUEUED, Node};
-use crate::primitives::queue::Queue;
 use crate::probe::accounting::Blocker;
 use crate::replica::operations::SNAPSHOT_INSTALL;
 use crate::series::Kind;
 use crate::time::{Instant, MS, STALL_NS};
 use crate::timeline::{AppendNumber, LogWriter, Timeline};
-use std::collections::VecDeque;
 use std::ops::Range;
 use tachometer_catalogue::raft::{Direction, Outcome};
-use tachometer_engine::{Operation, Stamp};
+use tachometer_engine::Stamp;
 
 /// How often a tick moves the times of the recent appends into the append history. Until then they
 /// are in ring buffers, which cover only a second.
 const KEEP_INTERVAL_NS: u64 = 500 * MS;
-
-#[derive(Default)]
-#[repr(C)]
-pub(super) struct Log {
-    /// The index after the last entry that has been passed to the log, or 0 before the log is
-    /// known.
-    pub(super) appended_end: u64,
-    appends: Queue<Append>,
-    /// The ID, the last index and the operation of each snapshot that is being installed.
-    installs: VecDeque<(u64, u64, Operation<'static>)>,
-    /// The last index that is being applied while the loop appends and applies in one step
-    /// ([`Blocker::LogOrApply`]).
-    applying_too: u64,
-    first_index: u64,
-    /// The values of `appended_end` and of the clock when the append times were last saved.
-    kept: (u64, Instant),
-}
-
-struct Append {
-    /// The application's ID of a background append, and otherwise `u64::MAX`.
-    id: u64,
-    last_index: u64,
-    started: Instant,
-    is_timed: bool,
-    mark: Option<AppendNumber>,
-}
 
 impl Node {
     /// Reports the entries in the log, and the last one that is `durable`. Call it at the start,

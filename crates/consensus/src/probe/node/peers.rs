@@ -1,14 +1,13 @@
 //! A node's requests to its peers, and their responses.
 
 use super::Node;
+use super::state::PeerState;
 use crate::probe::accounting::LoopTime;
-use crate::recording::link::{Link, Traffic};
-use crate::recording::member::Member;
+use crate::recording::link::Traffic;
 use crate::replica::Replica;
 use crate::replica::members::MAX_UNLISTED;
 use crate::series::Kind;
 use crate::time::Instant;
-use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use tachometer_catalogue::raft::{Rpc, RpcError};
 
@@ -26,24 +25,6 @@ impl Request {
     #[inline]
     pub fn untimed(rpc: Rpc) -> Request {
         Request { rpc, sent_at: Instant::ZERO }
-    }
-}
-
-pub(super) struct PeerState {
-    pub(super) id: u64,
-    pub(super) link: Arc<Link>,
-    /// The node's tick count at the peer's last response.
-    answered_tick: u64,
-    /// Keeps the series registered.
-    member: Arc<Member>,
-}
-
-impl PeerState {
-    pub fn new(replica: &Replica<u64>, id: u64) -> PeerState {
-        let member = replica.peer(&id);
-        let link = member.as_peer().link.clone();
-        link.is_late.store(true, Relaxed);
-        PeerState { id, link, answered_tick: 0, member }
     }
 }
 
