@@ -102,7 +102,8 @@ fn a_stream_keeps_its_snapshot_while_the_series_change() {
     slow.wait_for_first_bytes();
     let expected = TextEncoder::new().to_vec(&fixture.engine.snapshot());
 
-    fixture.registry.metric("sizes", "Sizes.").label("text", "new").histogram().unwrap().record(1);
+    let sizes = fixture.registry.metric("sizes", "Sizes.").buckets(tachometer::Buckets::Compact);
+    sizes.label("text", "new").histogram().unwrap().record(1);
     fixture.events.unregister();
     let fresh = fixture.scrape();
     assert!(fresh.body.as_bytes() == TextEncoder::new().to_vec(&fixture.engine.snapshot()));
