@@ -224,7 +224,7 @@ mod tests {
     #[test]
     fn a_peak_window_is_described_without_histograms() {
         let window = Span(Duration::from_secs(30));
-        let peaks = PeaksConfig { window: Some(window), histograms: Vec::new() };
+        let peaks = PeaksConfig { window: Some(window), ..PeaksConfig::default() };
         let config = Config { peaks, ..Config::default() };
         assert_eq!(config.optional_lines(), [format!("peaks: the extremes over {window}")]);
     }

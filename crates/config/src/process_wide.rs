@@ -140,6 +140,9 @@ settings! {
         /// counter and histogram. Prometheus stores each as a separate series, unless it runs with
         /// `--enable-feature=created-timestamp-zero-ingestion`.
         pub created: bool = false,
+        /// Whether a protobuf scrape has a native histogram beside the buckets of each float
+        /// histogram, such as a `Timing` with buckets or a histogram of the `prometheus` packages.
+        pub native_beside_buckets: bool = false,
     }
 }
 
@@ -162,6 +165,7 @@ impl FormatsConfig {
     /// ```
     pub fn apply(&self) {
         tachometer_export::set_created_by_default(self.created);
+        tachometer_export::set_native_beside_buckets_by_default(self.native_beside_buckets);
     }
 }
 
@@ -223,6 +227,9 @@ settings! {
         /// The histograms that export their recent maximum as `NAME_max`, as names or prefixes
         /// followed by `*`.
         pub histograms: Vec<String>,
+        /// The histograms that export the quantiles of their recent values, within 1 %, as
+        /// `NAME_p50`, `NAME_p90`, `NAME_p99` and `NAME_p999`. They are selected in the same way.
+        pub quantiles: Vec<String>,
     }
 }
 
@@ -235,12 +242,16 @@ impl PeaksConfig {
     /// Returns an error if a setting is invalid.
     pub fn apply(&self) -> Result<(), Error> {
         self.check()?;
-        configure_peaks(self.window.map(|span| span.0), self.histograms.clone());
+        configure_peaks(self.window.map(|span| span.0), self.peaks());
         Ok(())
     }
 
+    fn peaks(&self) -> Peaks {
+        Peaks::new().histograms(&self.histograms).quantiles(&self.quantiles)
+    }
+
     fn check(&self) -> Result<(), Error> {
-        let mut peaks = Peaks::new().histograms(&self.histograms);
+        let mut peaks = self.peaks();
         set_if_some!(peaks: window(self.window.map(|span| span.0)));
         check_peaks(&peaks)
     }

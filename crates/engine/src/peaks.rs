@@ -1,4 +1,5 @@
-//! Peaks: the recent extremes of gauges and histograms, exported as ordinary gauges.
+//! Peaks: the recent extremes of gauges and histograms, and the recent quantiles of histograms,
+//! exported as ordinary gauges.
 //!
 //! Each snapshot already finds the minimum and maximum of every histogram's new values, and a
 //! [`PeakGauge`] records its values in a hidden histogram. Peaks therefore need no synchronization
@@ -8,20 +9,22 @@
 mod field;
 mod gauge;
 mod histograms;
+mod recent_values;
 
 pub use gauge::PeakGauge;
 pub(crate) use histograms::HistogramPeaks;
 
 use crate::Error;
-use crate::registry::settings::{check_pattern, error_in_setting};
+use crate::registry::companions::Companion;
+use crate::registry::settings::{check_pattern, error_in_setting, matches_pattern};
 use std::time::Duration;
 use tachometer_support::sync::ForkLock;
 
 /// The default for [`Peaks::window`].
 const DEFAULT_PEAK_WINDOW: Duration = Duration::from_secs(60);
 
-/// Selects the histograms that export their recent maximum, and sets the window of those maxima and
-/// of every [`PeakGauge`].
+/// Selects the histograms that export their recent maximum or quantiles, and sets the window of those
+/// and of every [`PeakGauge`].
 ///
 /// ```
 /// use std::time::Duration;
@@ -40,6 +43,7 @@ const DEFAULT_PEAK_WINDOW: Duration = Duration::from_secs(60);
 pub struct Peaks {
     window: Duration,
     histograms: Vec<String>,
+    quantiles: Vec<String>,
 }
 
 impl Default for Peaks {
@@ -51,7 +55,7 @@ impl Default for Peaks {
 impl Peaks {
     /// Returns the defaults: no histograms, and a window of one minute.
     pub fn new() -> Self {
-        Peaks { window: DEFAULT_PEAK_WINDOW, histograms: Vec::new() }
+        Peaks { window: DEFAULT_PEAK_WINDOW, histograms: Vec::new(), quantiles: Vec::new() }
     }
 
     crate::setters! {
@@ -77,6 +81,28 @@ impl Peaks {
         self.histograms.extend(patterns.into_iter().map(Into::into));
         self
     }
+
+    /// Adds the gauges `NAME_p50`, `NAME_p90`, `NAME_p99` and `NAME_p999` for these histograms, which
+    /// are selected as for [`Peaks::histograms`].
+    ///
+    /// They are the quantiles of the values within the window, in the exported unit, and as accurate
+    /// as the histogram's [precision](crate::Precision). A server gets that accuracy from them without
+    /// native histograms, but cannot combine them over series or over time. A value can stay for an
+    /// extra third of the window.
+    ///
+    /// A quantile is NaN if the window is empty, or has a value that the HDR buckets of a float
+    /// histogram [omit](crate::HistogramSnapshot).
+    pub fn quantiles(mut self, patterns: impl IntoIterator<Item = impl Into<String>>) -> Self {
+        self.quantiles.extend(patterns.into_iter().map(Into::into));
+        self
+    }
+
+    /// Whether the histogram `name` has `companion`.
+    fn selects(&self, name: &str, companion: Companion) -> bool {
+        let patterns =
+            if companion.quantile.is_some() { &self.quantiles } else { &self.histograms };
+        patterns.iter().any(|pattern| matches_pattern(pattern, name))
+    }
 }
 
 /// Checks the window and the patterns of `peaks`.
@@ -91,20 +117,24 @@ pub fn check_peaks(peaks: &Peaks) -> Result<(), Error> {
     for pattern in &peaks.histograms {
         check_pattern(pattern).map_err(error_in_setting("histograms"))?;
     }
+    for pattern in &peaks.quantiles {
+        check_pattern(pattern).map_err(error_in_setting("quantiles"))?;
+    }
     Ok(())
 }
 
-/// The window and the histograms from [`configure_peaks`].
-static CONFIGURED: ForkLock<(Option<Duration>, Vec<String>)> = ForkLock::new((None, Vec::new()));
+/// The arguments of [`configure_peaks`].
+static CONFIGURED: ForkLock<Option<(Option<Duration>, Peaks)>> = ForkLock::new(None);
 
 /// Configures all engines that this process starts afterwards. `window` replaces the builder's
-/// window, and `histograms` are added to the builder's list.
-pub fn configure_peaks(window: Option<Duration>, histograms: Vec<String>) {
-    *CONFIGURED.lock() = (window, histograms);
+/// window, and the histograms that `added` selects are added to the builder's lists.
+pub fn configure_peaks(window: Option<Duration>, added: Peaks) {
+    *CONFIGURED.lock() = Some((window, added));
 }
 
 /// Returns `peaks` with the settings of [`configure_peaks`].
 pub(crate) fn with_configured_peaks(peaks: Peaks) -> Peaks {
-    let (window, histograms) = CONFIGURED.lock().clone();
-    Peaks { window: window.unwrap_or(peaks.window), ..peaks }.histograms(histograms)
+    let (window, added) = CONFIGURED.lock().clone().unwrap_or_default();
+    let peaks = Peaks { window: window.unwrap_or(peaks.window), ..peaks };
+    peaks.histograms(added.histograms).quantiles(added.quantiles)
 }

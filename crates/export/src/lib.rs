@@ -8,7 +8,8 @@
 //!
 //! The `tachometer` crate re-exports only the encoders and their types. The crates that send and
 //! parse these formats also use this crate's public modules, as well as [`OtlpRequests`] and
-//! [`end_of_lines`]. The code that applies the configuration uses [`set_created_by_default`].
+//! [`end_of_lines`]. The code that applies the configuration uses [`set_created_by_default`] and
+//! [`set_native_beside_buckets_by_default`].
 
 // Most programs use one or two formats. Outside the text format and the formats that have a feature,
 // functions are therefore `#[inline]`, which compiles them only in a crate that uses them. One function
@@ -55,7 +56,7 @@ pub use influx::InfluxEncoder;
 pub use json::{JsonEncoder, JsonFamily, JsonSeries, JsonSnapshot, JsonValue};
 pub use openmetrics::{OpenMetricsEncoder, set_created_by_default};
 pub use otlp::{OtlpEncoder, OtlpRequests, Temporality};
-pub use protobuf::ProtobufEncoder;
+pub use protobuf::{ProtobufEncoder, set_native_beside_buckets_by_default};
 #[cfg(feature = "remote-write")]
 pub use remote_write::{
     RemoteWriteAnswer, RemoteWriteEncoder, RemoteWriteRequests, RemoteWriteVersion,

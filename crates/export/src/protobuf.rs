@@ -18,6 +18,7 @@ use super::wire::Wire;
 use super::{Encoder, Sink, number, rejected};
 use histogram::Writer;
 use std::io;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tachometer_engine::columns::{
     FamilyLayout, SeriesLayout, SnapshotExt as _, is_counter, is_histogram,
@@ -35,7 +36,8 @@ use tachometer_engine::{Definition, Kind, Snapshot, Unit};
 /// integers: no duration lies between zero and 1 ns, for example. The classic `+Inf` bucket equals
 /// the count, so it is omitted unless it has an exemplar.
 ///
-/// A float histogram has only its classic buckets, whose counts are exact.
+/// A float histogram has only its classic buckets, unless the encoder
+/// [adds native ones](ProtobufEncoder::native_beside_buckets).
 ///
 /// Each classic bucket includes the latest [exemplar](tachometer_engine::Exemplar) within its
 /// bounds, and a native histogram includes all of its exemplars. Exemplars have `trace_id` and
@@ -63,7 +65,7 @@ use tachometer_engine::{Definition, Kind, Snapshot, Unit};
 /// assert_eq!(body[body.len() - 8..], 3f64.to_le_bytes());
 /// # Ok::<(), tachometer::Error>(())
 /// ```
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct ProtobufEncoder {
     template: Template<Placeholder>,
     summaries: Summaries,
@@ -122,8 +124,40 @@ impl ProtobufEncoder {
     /// Creates an encoder.
     #[inline]
     pub fn new() -> Self {
-        ProtobufEncoder::default()
+        let (template, summaries, family_lengths, cache, writer) = Default::default();
+        ProtobufEncoder { template, summaries, family_lengths, cache, writer }
+            .native_beside_buckets(NATIVE_BESIDE_BUCKETS.load(Ordering::Relaxed))
     }
+
+    /// Sets whether a float histogram has a native histogram beside its classic buckets. The default
+    /// is the key `native_beside_buckets` under `[formats]`, or else `false`.
+    ///
+    /// A series that has a value which its HDR buckets [omit](tachometer_engine::HistogramSnapshot),
+    /// such as a negative one, still has only classic buckets.
+    #[inline]
+    #[must_use]
+    pub fn native_beside_buckets(mut self, enabled: bool) -> Self {
+        self.writer.native_beside_buckets = enabled;
+        self.cache = HistogramCache::default();
+        self
+    }
+}
+
+impl Default for ProtobufEncoder {
+    #[inline]
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
+/// The default of [`ProtobufEncoder::native_beside_buckets`]. Relaxed: it publishes no other data.
+static NATIVE_BESIDE_BUCKETS: AtomicBool = AtomicBool::new(false);
+
+/// Sets [`ProtobufEncoder::native_beside_buckets`] for the encoders that this process creates
+/// afterwards.
+#[inline]
+pub fn set_native_beside_buckets_by_default(enabled: bool) {
+    NATIVE_BESIDE_BUCKETS.store(enabled, Ordering::Relaxed);
 }
 
 impl Encoder for ProtobufEncoder {

@@ -6,7 +6,7 @@
 use super::PeakGauge;
 use crate::derived::description::{Field, Handle, Handles, Leaf, MetricField, Shape};
 use crate::registry::attached::{attached, find_attached};
-use crate::registry::maxima::peak_help;
+use crate::registry::companions::peak_help;
 use crate::{Definition, Error, Gauge, Kind, MetricBuilder, Unit};
 use std::sync::Arc;
 use tachometer_model::definition::DefinitionExt as _;

@@ -9,9 +9,9 @@
 
 use crate::recent::RecentMax;
 use crate::record::builder::register_slot;
+use crate::registry::companions::peak_help;
 use crate::registry::expiry::add_sweeper;
 use crate::registry::idle::{Sweep, SweepContext};
-use crate::registry::maxima::peak_help;
 use crate::sketch::{from_ordered_bits, ordered_bits};
 use crate::{Error, Histogram, Kind, MetricBuilder, Precision, Registry, WeakRegistry};
 use std::panic::AssertUnwindSafe;

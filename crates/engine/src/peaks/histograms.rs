@@ -1,14 +1,15 @@
-//! Adds the recent maximum of selected histograms to each snapshot.
+//! Adds the recent maximum and quantiles of selected histograms to each snapshot.
 //!
-//! Each maximum is a [gauge](crate::registry::maxima). Its value is written straight into the
+//! Each is a [gauge](crate::registry::companions). Its value is written straight into the
 //! snapshot that is being built, so it covers the same observations as the buckets.
 
+use super::recent_values::RecentValues;
 use super::{DEFAULT_PEAK_WINDOW, Peaks};
 use crate::degraded::{Condition, Part, registry_condition};
 use crate::logging::{Level, log_message};
 use crate::recent::RecentMax;
 use crate::registry::RegistryInner;
-use crate::registry::maxima::maximum_of;
+use crate::registry::companions::Companion;
 use crate::registry::settings::matches_pattern;
 use crate::{HistogramSnapshot, Registry};
 use std::sync::Arc;
@@ -39,34 +40,66 @@ pub(crate) struct HistogramPeaks {
     peaks: SortedMap<String, Vec<(Labels, SeriesPeak)>>,
 }
 
-/// The recent maximum of one histogram series.
+/// The recent values of one histogram series.
 #[derive(Debug)]
 struct SeriesPeak {
     max: RecentMax<f64>,
+    /// Empty unless the histogram has quantiles.
+    values: RecentValues,
     identity: Identity,
     /// The histogram without its new values, or `None` if all of its values are new.
     last: Option<Arc<HistogramSnapshot>>,
     /// The index of the histogram in the snapshot's columns.
     histogram_index: usize,
-    /// The index of the gauge in the snapshot's columns. A histogram that was registered after the
-    /// cut is empty, and has no gauge until the next snapshot.
-    gauge_index: Option<usize>,
+    /// A histogram that was registered after the cut is empty, and has no gauges until the next
+    /// snapshot.
+    gauges: Vec<CompanionGauge>,
+    has_quantiles: bool,
+    /// Whether the quantiles in `gauges` must be computed again.
+    is_stale: bool,
+}
+
+#[derive(Debug)]
+struct CompanionGauge {
+    companion: Companion,
+    /// The index in the snapshot's columns.
+    index: usize,
+    value: f64,
 }
 
 impl SeriesPeak {
-    /// Returns the largest value since the last snapshot, in the exported unit.
-    fn latest_max(&mut self, columns: &Columns) -> Option<f64> {
+    /// Adds the new values in `columns` to the windows, and writes the gauges there.
+    fn update(&mut self, columns: &mut Columns, now: Duration, window: Duration) {
         let current = &columns.histograms[self.histogram_index];
-        let extremes = columns.extremes[self.histogram_index];
         let last = self.last.replace(current.clone());
-        if !extremes.is_empty() {
-            return Some(extremes.max as f64 / current.unit().divisor() as f64);
-        }
-        // Either nothing was recorded, or the exact extremes are unknown.
-        match last {
-            Some(last) if last.count() == current.count() => None,
-            Some(last) => highest_bucket(&current.since(&last).ok()?),
+        let divisor = current.unit().divisor() as f64;
+        let has_changed = last.as_ref().map_or(0, |last| last.count()) != current.count();
+        let extremes = columns.extremes[self.histogram_index];
+        // Without extremes, either nothing was recorded, or the exact ones are unknown.
+        let latest_max = match &last {
+            _ if !extremes.is_empty() => Some(extremes.max as f64 / divisor),
+            Some(last) if has_changed => current.since(last).ok().as_ref().and_then(highest_bucket),
+            Some(_) => None,
             None => highest_bucket(current),
+        };
+        self.max.advance(now, window, latest_max);
+
+        self.is_stale |= self.values.expire(now, window);
+        if has_changed && self.has_quantiles {
+            self.values.add(now, window, last);
+            self.is_stale = true;
+        }
+        let recent = std::mem::take(&mut self.is_stale).then(|| self.values.of(current));
+        for gauge in &mut self.gauges {
+            match (gauge.companion.quantile, &recent) {
+                (None, _) => gauge.value = self.max.get().unwrap_or(0.0),
+                (Some(quantile), Some(recent)) => {
+                    let value = recent.as_ref().and_then(|recent| recent.quantile(quantile));
+                    gauge.value = value.map_or(f64::NAN, |value| value as f64 / divisor);
+                }
+                (Some(_), None) => {}
+            }
+            columns.scalars[gauge.index] = gauge.value.to_bits();
         }
     }
 }
@@ -107,8 +140,8 @@ fn old_values(
 
 impl HistogramPeaks {
     pub(crate) fn new(settings: Peaks, registry: &Registry) -> HistogramPeaks {
-        let recovery = "all selected histograms export their maximum again";
-        let has_histograms = !settings.histograms.is_empty();
+        let recovery = "all selected histograms export their peaks again";
+        let has_histograms = !(settings.histograms.is_empty() && settings.quantiles.is_empty());
         let conflict = has_histograms.then(|| registry_condition(registry, Part::Engine, recovery));
         HistogramPeaks { settings, conflict, ..HistogramPeaks::default() }
     }
@@ -129,11 +162,7 @@ impl HistogramPeaks {
         self.settings.window = configured.max(window);
     }
 
-    fn is_selected(&self, name: &str) -> bool {
-        self.settings.histograms.iter().any(|pattern| matches_pattern(pattern, name))
-    }
-
-    /// Registers a gauge for each selected histogram. Call this between a cut and the layout that
+    /// Registers the gauges of each selected histogram. Call this between a cut and the layout that
     /// follows the one with `layout_id`.
     pub(crate) fn register_gauges(
         &mut self,
@@ -146,17 +175,18 @@ impl HistogramPeaks {
         if self.conflict.is_some()
             && (is_layout_new || registry.has_changed_since(layout_id, cutter))
         {
-            let refusal = registry.update_maxima(|name| self.is_selected(name), cutter);
+            let refusal =
+                registry.update_companions(|name, it| self.settings.selects(name, it), cutter);
             self.refusal = refusal.map(|(name, error)| {
                 format!(
-                    "a histogram's recent maximum is not exported as {name}: {error}; rename a \
+                    "a histogram's recent maximum or quantile is not exported as {name}: {error}; rename a \
                      metric, or remove the histogram from the peaks"
                 )
             });
         }
     }
 
-    /// Adds the latest maxima from `columns` to their windows, and writes the gauges to `columns`.
+    /// Adds the new values in `columns` to their windows, and writes the gauges to `columns`.
     /// `earlier` is the last complete snapshot.
     pub(crate) fn update(
         &mut self,
@@ -173,7 +203,7 @@ impl HistogramPeaks {
             self.update_indices(columns, earlier);
         }
         if now >= self.settings.window && !std::mem::replace(&mut self.has_checked_patterns, true) {
-            for pattern in &self.settings.histograms {
+            for pattern in self.settings.histograms.iter().chain(&self.settings.quantiles) {
                 if !self.peaks.keys().any(|name| matches_pattern(pattern, name)) {
                     let message = format!("no histogram for peaks matches {pattern:?} so far");
                     log_message(Level::Warn, message);
@@ -182,11 +212,7 @@ impl HistogramPeaks {
         }
 
         for (_, peak) in self.peaks.values_mut().flatten() {
-            let latest_max = peak.latest_max(columns);
-            peak.max.advance(now, self.settings.window, latest_max);
-            if let Some(index) = peak.gauge_index {
-                columns.scalars[index] = peak.max.get().unwrap_or(0.0).to_bits();
-            }
+            peak.update(columns, now, self.settings.window);
         }
     }
 
@@ -195,29 +221,50 @@ impl HistogramPeaks {
         let mut old_peaks = std::mem::take(&mut self.peaks);
         for histograms in &columns.layout.families {
             let name = &histograms.definition.name;
-            if !(is_histogram(histograms.definition.kind) && self.is_selected(name)) {
+            if !is_histogram(histograms.definition.kind) {
                 continue;
             }
-            let gauge = maximum_of(name);
-            let gauges = columns.layout.family(&gauge.name).filter(|all| *all.definition == gauge);
+            let selected = Companion::ALL.into_iter().filter(|it| self.settings.selects(name, *it));
+            let families = Vec::from_iter(selected.map(|companion| {
+                let gauge = companion.of(name);
+                (
+                    companion,
+                    columns.layout.family(&gauge.name).filter(|all| *all.definition == gauge),
+                )
+            }));
+            if families.is_empty() {
+                continue;
+            }
+            let has_quantiles = families.iter().any(|(companion, _)| companion.quantile.is_some());
             let mut old_peaks = old_peaks.remove(name).unwrap_or_default().into_iter().peekable();
             let track = |series: &SeriesLayout| {
                 let identity = series.identity();
                 // Skip the series that were removed.
                 while old_peaks.next_if(|(labels, _)| *labels < series.labels).is_some() {}
                 let old = old_peaks.next_if(|(labels, _)| *labels == series.labels);
-                let (max, last) = match old.map(|(_, peak)| peak) {
-                    Some(old) if old.identity == identity => (old.max, old.last),
-                    // A series that replaces another keeps its window.
+                let (max, values, last) = match old.map(|(_, peak)| peak) {
+                    Some(old) if old.identity == identity => (old.max, old.values, old.last),
+                    // A series that replaces another keeps its maximum.
                     old => {
                         let max = old.map(|old| old.max).unwrap_or_default();
-                        (max, old_values(name, series, columns, earlier))
+                        (max, RecentValues::default(), old_values(name, series, columns, earlier))
                     }
                 };
-                let gauge = gauges.and_then(|gauges| gauges.find(&series.labels));
-                let gauge_index = gauge.map(|gauge| gauge.value_index);
-                let histogram_index = series.value_index;
-                let peak = SeriesPeak { max, identity, last, histogram_index, gauge_index };
+                let gauges = families.iter().filter_map(|&(companion, family)| {
+                    let index = family?.find(&series.labels)?.value_index;
+                    Some(CompanionGauge { companion, index, value: f64::NAN })
+                });
+                let (histogram_index, gauges) = (series.value_index, gauges.collect());
+                let peak = SeriesPeak {
+                    max,
+                    values,
+                    identity,
+                    last,
+                    histogram_index,
+                    gauges,
+                    has_quantiles,
+                    is_stale: true,
+                };
                 (series.labels.clone(), peak)
             };
             self.peaks.insert(name.clone(), histograms.series.iter().map(track).collect());

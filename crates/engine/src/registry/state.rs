@@ -100,8 +100,8 @@ pub(crate) struct Tables {
     /// The values from which the quantiles of ended summaries were computed, by the ID of each
     /// quantile's registration.
     pub(super) final_quantiles: SortedMap<u64, crate::sketch::FinalQuantile>,
-    /// The names of the histograms that have [gauges for their maxima](super::maxima).
-    pub(super) histograms_with_maxima: BTreeSet<String>,
+    /// The names of the histograms that have [gauges beside them](super::companions).
+    pub(super) histograms_with_companions: BTreeSet<String>,
     /// See [`request_scrape_times`](super::external::request_scrape_times).
     pub(super) needs_scrape_times: bool,
     /// The number of layout builds that were started, modulo 256.
@@ -190,7 +190,7 @@ impl RegistryInner {
         }
         tables.engine_fork_generation = Some(locks::forks());
         // A forked child may have inherited the gauges of its parent's engine.
-        tables.remove_maxima();
+        tables.remove_companions();
         let last = tables.last_snapshot.take().filter(|(forks, _)| *forks == locks::forks());
         Ok(last.map(|(_, snapshot)| snapshot))
     }
@@ -203,7 +203,7 @@ impl RegistryInner {
             tables.engine_fork_generation = None;
             tables.last_snapshot = snapshot.map(|snapshot| (fork_generation, snapshot));
             tables.edits.discard();
-            tables.remove_maxima();
+            tables.remove_companions();
             (tables.remove_ended(usize::MAX), std::mem::take(&mut tables.kept_while_running))
         });
     }

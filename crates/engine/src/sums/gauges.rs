@@ -55,7 +55,8 @@ impl Gauges<'_> {
         let (base, extreme) = match family.definition.name.rsplit_once('_')? {
             (base, "min") => (base, Combine::Min),
             (base, "max") => (base, Combine::Max),
-            _ => return None,
+            // The largest quantile of the parts is an upper bound of that of their sum.
+            _ => return is_peak(self.layout, family).then_some(Combine::Max),
         };
         match self.layout.family(base).filter(|base| base.definition.kind == Kind::Gauge) {
             Some(gauge) if self.combination(gauge, over) == Combine::Sum => Some(Combine::Sum),

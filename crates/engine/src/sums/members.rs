@@ -5,7 +5,7 @@
 //! is a *member* of the metric whose name it extends.
 
 use crate::Kind;
-use crate::registry::maxima::peak_help;
+use crate::registry::companions::{Companion, peak_help};
 use tachometer_model::definition::{is_counter, is_histogram};
 use tachometer_model::layout::{FamilyLayout, Labels, Layout, SeriesLayout, ValueSource};
 
@@ -39,16 +39,16 @@ pub(super) fn has_buckets(layout: &Layout, name: &str) -> bool {
             .is_some_and(|buckets| is_sample_of_distribution(layout, buckets))
 }
 
-/// Whether `family` is the `_min` or `_max` of another metric. A gauge that the application has
+/// Whether `family` is the `_min`, the `_max` or a recent quantile of another metric. A gauge that the application has
 /// given such a name, for a limit perhaps, is a metric of its own.
 pub(super) fn is_peak(layout: &Layout, family: &FamilyLayout) -> bool {
     let definition = &family.definition;
-    let Some((base, suffix @ ("min" | "max"))) = definition.name.rsplit_once('_') else {
-        return false;
-    };
+    let Some((base, suffix)) = definition.name.rsplit_once('_') else { return false };
+    let is_extreme = matches!(suffix, "min" | "max");
     definition.kind == Kind::Gauge
+        && (is_extreme || Companion::with_suffix(suffix).is_some())
         && (definition.help == peak_help(base, suffix)
-            || is_external(family) && is_distribution(layout, base))
+            || is_extreme && is_external(family) && is_distribution(layout, base))
 }
 
 /// Whether `name` is a histogram or a summary, in any form.

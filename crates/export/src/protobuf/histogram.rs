@@ -5,7 +5,7 @@ use crate::exemplars::{SPAN_ID, TRACE_ID, hex_ids, latest_in_bucket};
 use crate::native::{FieldNumbers, NativeWriter};
 use crate::number::{exported_value, normalize_nan};
 use crate::wire::{PaddedBuffer, Wire, varint_as_word, varint_len};
-use tachometer_engine::columns::{FamilyLayout, SnapshotExt as _};
+use tachometer_engine::columns::{FamilyLayout, HistogramExt as _, SnapshotExt as _};
 use tachometer_engine::{Exemplar, Kind, Snapshot, Unit};
 
 // Fields of `Histogram`, except those of native histograms.
@@ -26,6 +26,7 @@ pub(super) struct Writer {
     classic: PaddedBuffer,
     /// The encoded fields of the `Histogram` message.
     body: Vec<u8>,
+    pub(super) native_beside_buckets: bool,
 }
 
 impl Writer {
@@ -41,7 +42,7 @@ impl Writer {
         value_index: usize,
         snapshot: &Snapshot,
     ) {
-        let Writer { native, classic, body } = self;
+        let Writer { native, classic, body, native_beside_buckets } = self;
         let histogram = &*snapshot.columns().histograms[value_index];
         let exemplars = snapshot.columns().exemplars[value_index].as_deref().unwrap_or_default();
         body.clear();
@@ -75,9 +76,10 @@ impl Writer {
             }
         }
 
-        // A float histogram has only `le` buckets. Other histograms also get native buckets, with
-        // no limit on their number.
-        if family.definition.kind == Kind::Histogram {
+        // The number of native buckets is not limited.
+        if family.definition.kind == Kind::Histogram
+            || *native_beside_buckets && histogram.is_hdr_complete()
+        {
             native.write(body, histogram, &FieldNumbers::EXPOSITION, usize::MAX);
             for exemplar in exemplars {
                 write_exemplar(body, EXEMPLARS, exemplar, histogram.unit());

@@ -20,6 +20,7 @@ mod otlp_allocations;
 mod otlp_ended;
 mod otlp_rotel;
 mod otlp_split;
+mod precision;
 mod prometheus;
 mod protobuf;
 mod remote_write;

@@ -1,4 +1,5 @@
-//! Keeps a gauge `NAME_max` beside each series of the histograms that have [peaks](crate::peaks).
+//! Keeps gauges such as `NAME_max` beside each series of the histograms that have
+//! [peaks](crate::peaks).
 //!
 //! The engine adds and removes these gauges between its cut and its layout, so a snapshot has the
 //! gauge of every histogram that has values in it. Their source is a placeholder, because the
@@ -12,15 +13,41 @@ use tachometer_kernel::cut::Cutter;
 use tachometer_model::definition::{DefinitionExt as _, is_histogram};
 use tachometer_model::layout::ValueSource;
 
-/// Returns the definition of the gauges for the histogram with this name.
-pub(crate) fn maximum_of(histogram: &str) -> Definition {
-    let help = peak_help(histogram, "max");
-    Definition::new(&format!("{histogram}_max"), &help, Kind::Gauge, Unit::None)
+/// A gauge that describes the recent values of a histogram.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) struct Companion {
+    suffix: &'static str,
+    /// `None` for the maximum.
+    pub(crate) quantile: Option<f64>,
 }
 
-/// Returns the help text of the `min` or the `max` of `metric`. Exports recognize a peak by it, also
-/// after another process has scraped it.
+impl Companion {
+    pub(crate) const ALL: [Companion; 5] = [
+        Companion { suffix: "max", quantile: None },
+        Companion { suffix: "p50", quantile: Some(0.5) },
+        Companion { suffix: "p90", quantile: Some(0.9) },
+        Companion { suffix: "p99", quantile: Some(0.99) },
+        Companion { suffix: "p999", quantile: Some(0.999) },
+    ];
+
+    /// Returns the companion whose name ends in `_` and `suffix`.
+    pub(crate) fn with_suffix(suffix: &str) -> Option<Companion> {
+        Companion::ALL.into_iter().find(|companion| companion.suffix == suffix)
+    }
+
+    /// Returns the definition of its gauges for the histogram with this name.
+    pub(crate) fn of(self, histogram: &str) -> Definition {
+        let help = peak_help(histogram, self.suffix);
+        Definition::new(&format!("{histogram}_{}", self.suffix), &help, Kind::Gauge, Unit::None)
+    }
+}
+
+/// Returns the help text of the `min` or of a [`Companion`] of `metric`. Exports recognize a peak by
+/// it, also after another process has scraped it.
 pub(crate) fn peak_help(metric: &str, suffix: &str) -> String {
+    if let Some(quantile) = Companion::with_suffix(suffix).and_then(|it| it.quantile) {
+        return format!("The {quantile} quantile of the recent values of {metric}.");
+    }
     let adjective = if suffix == "min" { "smallest" } else { "largest" };
     format!("The {adjective} recent value of {metric}.")
 }
@@ -31,28 +58,33 @@ impl RegistryInner {
         !self.lock().edits.is_empty_since(layout_id)
     }
 
-    /// Gives each series of the selected histograms a gauge, and removes the gauges of series that
-    /// are gone. Returns the name and the error of a gauge that could not be registered.
-    pub(crate) fn update_maxima(
+    /// Gives each series of a histogram the companions that `is_selected`, and removes those of series
+    /// that are gone. Returns the name and the error of a gauge that could not be registered.
+    pub(crate) fn update_companions(
         &self,
-        is_selected: impl Fn(&str) -> bool,
+        is_selected: impl Fn(&str, Companion) -> bool,
         _locked: &Cutter,
     ) -> Option<(String, Error)> {
+        let companions = |name: &str| {
+            Companion::ALL.map(|it| is_selected(name, it).then_some(it)).into_iter().flatten()
+        };
         let mut tables = self.lock();
-        let mut names = std::mem::take(&mut tables.histograms_with_maxima);
+        let mut names = std::mem::take(&mut tables.histograms_with_companions);
         let selected = tables.families.iter();
-        let selected = selected
-            .filter(|(name, family)| is_histogram(family.definition.kind) && is_selected(name));
+        let selected = selected.filter(|(name, family)| {
+            is_histogram(family.definition.kind) && companions(name).next().is_some()
+        });
         names.extend(selected.map(|(name, _)| name.clone()));
         drop(tables);
 
         let mut refusal = None;
         for name in names {
-            let mut tables = self.lock();
-            let gauge = maximum_of(&name);
-            tables.remove_gauges(&gauge, Some(&name));
-            if let Err(error) = tables.add_gauges(&gauge, name) {
-                refusal = Some((gauge.name, error));
+            for gauge in companions(&name).map(|companion| companion.of(&name)) {
+                let mut tables = self.lock();
+                tables.remove_gauges(&gauge, Some(&name));
+                if let Err(error) = tables.add_gauges(&gauge, name.clone()) {
+                    refusal = Some((gauge.name, error));
+                }
             }
         }
         refusal
@@ -60,10 +92,12 @@ impl RegistryInner {
 }
 
 impl Tables {
-    /// Removes the gauges of all maxima.
-    pub(super) fn remove_maxima(&mut self) {
-        for name in std::mem::take(&mut self.histograms_with_maxima) {
-            self.remove_gauges(&maximum_of(&name), None);
+    /// Removes the companions of all histograms.
+    pub(super) fn remove_companions(&mut self) {
+        for name in std::mem::take(&mut self.histograms_with_companions) {
+            for companion in Companion::ALL {
+                self.remove_gauges(&companion.of(&name), None);
+            }
         }
     }
 
@@ -90,7 +124,7 @@ impl Tables {
             let definition = self.families[&gauge.name].definition.clone();
             self.insert(&Registration::without_slot(definition, ValueSource::One, None, labels));
         }
-        self.histograms_with_maxima.insert(histogram);
+        self.histograms_with_companions.insert(histogram);
         Ok(())
     }
 

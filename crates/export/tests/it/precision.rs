@@ -1,0 +1,124 @@
+//! The two ways in which a histogram's precision reaches a server: recent quantiles, and native
+//! histograms beside chosen bounds.
+
+use std::time::Duration;
+use tachometer::{
+    Buckets, Encoder as _, Engine, ManualClock, Peaks, ProtobufEncoder, Registry, TextEncoder,
+    Timing,
+};
+use test_support::prometheus::scrape_target::ScrapeTarget;
+use test_support::prometheus::server::Prometheus;
+use test_support::random::Random;
+
+const SECOND: Duration = Duration::from_secs(1);
+const QUANTILES: [(&str, f64); 4] = [("p50", 0.5), ("p90", 0.9), ("p99", 0.99), ("p999", 0.999)];
+
+fn engine(registry: &Registry, clock: &ManualClock) -> Engine {
+    let peaks = Peaks::new().quantiles(["call_*"]);
+    Engine::builder().registry(registry).manual(clock).peaks(peaks).start().unwrap()
+}
+
+fn true_quantile(values: impl Iterator<Item = f64>, q: f64) -> f64 {
+    let mut values = Vec::from_iter(values);
+    values.sort_by(f64::total_cmp);
+    let rank = (q * values.len() as f64).ceil() as usize;
+    values.get(rank.wrapping_sub(1)).copied().unwrap_or(f64::NAN)
+}
+
+#[test]
+fn recent_quantiles_are_within_one_percent_of_a_plain_list() {
+    let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
+    let plain = registry.metric("call_plain_seconds", "Calls.").timing().unwrap();
+    let float = registry.metric("call_float_seconds", "Calls.").float_histogram(&[1.0]).unwrap();
+    let (engine, mut random) = (engine(&registry, &clock), Random::new(1));
+    let mut all = Vec::new();
+    for second in 1..400_u64 {
+        // The latency changes every 50 s, and there is a pause that is longer than the window.
+        for _ in 0..if (200..300).contains(&second) { 0 } else { random.below(20) } {
+            let nanos = (1_000_000 << (second / 50 % 3 * 4)) + random.below(900_000);
+            plain.record(Duration::from_nanos(nanos));
+            float.record(nanos as f64 / 1e9);
+            all.push((second, nanos as f64 / 1e9));
+        }
+        clock.advance(SECOND);
+        let snapshot = engine.refresh();
+        for name in ["call_plain_seconds", "call_float_seconds"] {
+            let found =
+                QUANTILES.map(|(suffix, _)| snapshot.gauge(&format!("{name}_{suffix}")).unwrap());
+            // A value stays for 60 to 80 s.
+            let matches_window = |seconds: u64| {
+                let recent = all.iter().filter(|(at, _)| second - at <= seconds).map(|it| it.1);
+                QUANTILES.iter().zip(found).all(|((_, q), found)| {
+                    let truth = true_quantile(recent.clone(), *q);
+                    (found / truth - 1.0).abs() <= 0.01 || found.is_nan() && truth.is_nan()
+                })
+            };
+            assert!((60..=80).any(matches_window), "{name} at {second} s: {found:?}");
+        }
+    }
+}
+
+#[test]
+fn a_value_that_only_a_wide_bucket_counts_gives_no_quantile() {
+    let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
+    let skew = registry.metric("call_skew", "Skews.").float_histogram(&[0.0, 100.0]).unwrap();
+    let engine = engine(&registry, &clock);
+    let median_after = |seconds: u32, value: f64| {
+        clock.advance(seconds * SECOND);
+        skew.record(value);
+        engine.refresh().gauge("call_skew_p50").unwrap()
+    };
+    assert_eq!(median_after(1, 2.0), 2.0);
+    assert!(median_after(1, -1.0).is_nan());
+    assert_eq!(median_after(61, 3.0), 3.0);
+}
+
+/// Records calls of 101 to 110 ms, which all lie in one bucket, and returns their p99.
+fn record_narrow_calls(registry: &Registry) -> f64 {
+    let metric = registry.metric("call_seconds", "Calls.").buckets(Buckets::Fixed(&[0.1, 0.25]));
+    let calls: Timing = metric.timing().unwrap();
+    let durations = Vec::from_iter((0..1_000).map(|n| Duration::from_micros(101_000 + 9 * n)));
+    calls.record_all(&durations);
+    true_quantile(durations.iter().map(Duration::as_secs_f64), 0.99)
+}
+
+#[test]
+fn chosen_bounds_get_a_native_histogram_only_on_request() {
+    let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
+    record_narrow_calls(&registry);
+    registry.metric("skew", "Skews.").float_histogram(&[0.0]).unwrap().record(-1.0);
+    let snapshot = test_support::manual_engine_with_clock(&registry, &clock).refresh();
+    for enabled in [false, true] {
+        let body = ProtobufEncoder::new().native_beside_buckets(enabled).to_vec(&snapshot);
+        let families = test_support::protobuf::families(&body).unwrap();
+        let [calls, skew] =
+            [0, 1].map(|index| families[index].metrics[0].histogram.clone().unwrap());
+        assert_eq!((calls.classic.len(), skew.classic.len()), (2, 1));
+        assert_eq!((calls.schema > 0, skew.schema > 0), (enabled, false));
+    }
+}
+
+#[test]
+#[ignore = "needs Prometheus"]
+fn prometheus_has_the_true_p99_of_a_histogram_with_buckets() {
+    let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
+    let truth = record_narrow_calls(&registry);
+    let snapshot = engine(&registry, &clock).refresh();
+    let error = |prometheus: &Prometheus, query: &str| {
+        (prometheus.query(query).unwrap() / truth - 1.0).abs()
+    };
+
+    let scraped = snapshot.clone();
+    let target = ScrapeTarget::start(TextEncoder::new(), move || scraped.clone());
+    let prometheus = Prometheus::with_arguments(Some(target.address), &[]);
+    prometheus.wait_for("call_seconds_count", 1_000.0);
+    assert!(error(&prometheus, "histogram_quantile(0.99, call_seconds_bucket)") > 1.0);
+    assert!(error(&prometheus, "call_seconds_p99") < 0.01);
+
+    let encoder = ProtobufEncoder::new().native_beside_buckets(true);
+    let target = ScrapeTarget::start(encoder, move || snapshot.clone());
+    let feature = "--enable-feature=native-histograms";
+    let prometheus = Prometheus::with_arguments(Some(target.address), &[feature]);
+    prometheus.wait_for("histogram_count(call_seconds)", 1_000.0);
+    assert!(error(&prometheus, "histogram_quantile(0.99, call_seconds)") < 0.01);
+}
