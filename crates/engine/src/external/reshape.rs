@@ -6,9 +6,11 @@
 
 use crate::limits::MAX_JSON_COUNT;
 use crate::{Definition, HistogramSnapshot, Kind};
+use tachometer_kernel::histogram::Piece;
 use tachometer_model::definition::{DefinitionExt as _, recorded_bounds, shape_of};
 use tachometer_model::snapshot::histogram::HistogramExt as _;
 use tachometer_model::snapshot::histogram::parts::{Parts, Sums};
+use tachometer_model::splits::splits_of;
 
 /// Returns a histogram in the unit of `target` from untrusted pairs of an upper bound and a
 /// cumulative count. Bounds that do not ascend are skipped, and the counts are made to agree with
@@ -74,17 +76,23 @@ fn to_hdr(
     let precision = target.precision;
     let unit = target.unit;
     let bucket_layout = shape_of(target.precision);
-    let assemble = |buckets: &[(usize, u64)], sum| {
-        Parts { precision, unit, buckets, sums: Sums::Total(sum), extremes: None }.assemble()
+    let splits = &splits_of(target)[0];
+    let assemble = |buckets: &[(usize, u64)], pieces: &[Piece], sum| {
+        let parts = Parts { precision, unit, buckets, sums: Sums::Total(sum), extremes: None };
+        let mut histogram = parts.assemble();
+        histogram.add_pieces(pieces.iter().copied());
+        histogram
     };
 
     // The ordinal and count of each HDR bucket. An ordinal is an index that runs across all
     // power-of-two ranges.
     let mut buckets = Vec::<(usize, u64)>::new();
+    let mut pieces = Vec::new();
     for (low, high, count) in histogram.buckets() {
         // The last bucket has no upper bound, so use its lower bound.
-        let (range, index) = bucket_layout.locate(if high == u64::MAX { low } else { high });
-        let ordinal = bucket_layout.first_ordinal(range) + index;
+        let value = if high == u64::MAX { low } else { high };
+        pieces.extend(splits.exceeded_by(value).map(|above| Piece { above, count }));
+        let ordinal = bucket_layout.ordinal(value);
         match buckets.last_mut() {
             Some(previous) if previous.0 == ordinal => {
                 previous.1 = previous.1.saturating_add(count)
@@ -92,7 +100,7 @@ fn to_hdr(
             _ => buckets.push((ordinal, count)),
         }
     }
-    let converted = assemble(&buckets, histogram.sum());
+    let converted = assemble(&buckets, &pieces, histogram.sum());
 
     let last = last.filter(|last| last.explicit().is_none() && last.precision() == precision);
     let Some(last) = last else { return converted };
@@ -100,10 +108,11 @@ fn to_hdr(
     // Add the new values to `last` instead of returning `converted`. Each power-of-two range has
     // its own sum, and the difference between two snapshots is computed range by range. The
     // increase in the total sum must therefore go to the ranges that received the new values.
+    let pieces = added.pieces().to_vec();
     let added: Vec<_> =
         HistogramSnapshot::new(precision, unit, added).bucket_counts().ordinals().collect();
     let mut next = last.clone();
-    match next.merge(&assemble(&added, histogram.sum().saturating_sub(last.sum()))) {
+    match next.merge(&assemble(&added, &pieces, histogram.sum().saturating_sub(last.sum()))) {
         Ok(()) => next,
         Err(_) => converted,
     }

@@ -39,8 +39,8 @@ pub(super) fn has_buckets(layout: &Layout, name: &str) -> bool {
             .is_some_and(|buckets| is_sample_of_distribution(layout, buckets))
 }
 
-/// Whether `family` is the `_min`, the `_max` or a recent quantile of another metric. A gauge that the application has
-/// given such a name, for a limit perhaps, is a metric of its own.
+/// Whether `family` is the `_min`, the `_max` or a recent quantile of another metric. A gauge that
+/// the application has given such a name, for a limit perhaps, is a metric of its own.
 pub(super) fn is_peak(layout: &Layout, family: &FamilyLayout) -> bool {
     let definition = &family.definition;
     let Some((base, suffix)) = definition.name.rsplit_once('_') else { return false };

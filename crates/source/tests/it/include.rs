@@ -212,3 +212,25 @@ fn a_series_that_earlier_readings_lacked_has_no_start_time() {
         assert!(body.contains("jobs_total 1") && !body.contains("_created"), "{body}");
     }
 }
+
+#[test]
+fn a_histogram_that_joins_a_timing_keeps_its_counts_at_their_common_bounds() {
+    let registry = Registry::new();
+    let _own = registry.metric("job_seconds", "Jobs.").label("in", "own").timing().unwrap();
+    let (engine, text) = engine_with_include(&registry);
+    // The second page is added to the first, as an increase.
+    for n in [1, 3] {
+        let bounds = [("1", n), ("1.001", 11 * n), ("5", 111 * n), ("+Inf", 1_111 * n)];
+        let mut page = "# TYPE job_seconds histogram\n".to_owned();
+        for (bound, count) in bounds {
+            page += &format!("job_seconds_bucket{{le=\"{bound}\"}} {count}\n");
+        }
+        page += &format!("job_seconds_sum {}\njob_seconds_count {}\n", 9_000 * n, 1_111 * n);
+        *text.lock().unwrap() = Some(page.leak());
+        let exported = render_text(&engine);
+        for (bound, count) in [("1.0", n), ("2.5", 11 * n), ("5.0", 111 * n)] {
+            let line = format!("job_seconds_bucket{{le=\"{bound}\"}} {count}\n");
+            assert!(exported.contains(&line), "no {line} in {exported}");
+        }
+    }
+}
