@@ -46,9 +46,9 @@ impl Placement {
         if is_first(&self.has_warned_of_queue) {
             log_message(
                 Level::Warn,
-                "an HttpLayer is not ready, and cannot tell which requests wait for it, because one \
-                 service takes them all; put the layer above the buffer, or clone the service for \
-                 each request",
+                "an HttpLayer records no more durations, because one service takes all requests, and \
+                 it cannot tell which of them have waited; put the layer above the buffer, or clone \
+                 the service for each request",
             );
         }
     }

@@ -2,7 +2,8 @@
 //!
 //! `poll_ready` is not told which request waits. axum, tonic and hyper-util clone the service for each
 //! request, so a wait before a service's first call is that request's. A later wait may be nobody's: a
-//! load shedder refuses the request, and calls the same service with another one at any later time.
+//! load shedder refuses the request, and calls the same service with another one at any later time. Or
+//! it may be that of any number of requests in a buffer above. Such a service records no more durations.
 
 use super::HttpLayer;
 use super::route::{OTHER, UNREADY};
@@ -16,6 +17,16 @@ enum State {
     /// The first request has been waiting since then.
     Waiting(Stamp),
     Used,
+    /// The service was not ready after its first call.
+    Shared,
+}
+
+/// How long a request has waited for the service.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Wait {
+    None,
+    Since(Stamp),
+    Unknown,
 }
 
 /// The layer of one service, and the wait for that service.
@@ -40,28 +51,34 @@ impl Readiness {
         }
     }
 
-    /// Notes a call, and returns when its request began to wait, if it has waited.
+    /// Notes a call, and returns the wait of its request.
     #[inline]
-    pub(super) fn end_wait(&mut self) -> Option<Stamp> {
-        match std::mem::replace(&mut self.state, State::Used) {
-            State::Waiting(since) => Some(since),
-            State::Unused | State::Used => None,
-        }
+    pub(super) fn end_wait(&mut self) -> Wait {
+        let wait = match self.state {
+            State::Unused | State::Used => Wait::None,
+            State::Waiting(since) => Wait::Since(since),
+            State::Shared => return Wait::Unknown,
+        };
+        self.state = State::Used;
+        wait
     }
 
     #[cold]
     fn note_wait(&mut self) {
         match self.state {
             State::Unused => self.state = State::Waiting(Stamp::now()),
-            State::Waiting(_) => {}
-            State::Used => self.layer.routes.settings.series.identity.placement.note_shared_wait(),
+            State::Waiting(_) | State::Shared => {}
+            State::Used => {
+                self.state = State::Shared;
+                self.layer.routes.settings.series.identity.placement.note_shared_wait();
+            }
         }
     }
 
     /// Counts an error of `poll_ready` as a failed request. It has no duration, because it never began.
     #[cold]
     fn count_failure(&mut self) {
-        self.state = State::Used;
+        self.end_wait();
         let series = &self.layer.routes.settings.series;
         series.requests.at([OTHER, UNREADY, "error"]).inc();
         if let Some(judged) = &series.judged {

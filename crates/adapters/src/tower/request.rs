@@ -3,6 +3,7 @@
 use super::grpc::{Code, Protocol};
 use super::head::{RequestHead, ResponseHead};
 use super::nesting::{self, Running};
+use super::readiness::Wait;
 use super::route::{Key, OTHER, Stated, UNMATCHED, has_wildcard};
 use super::routes::RouteRef;
 use super::series::{Durations, Outcome};
@@ -61,6 +62,8 @@ pub(super) struct InFlightRequest {
     /// The request can be overdue for as long as it has this.
     waiting: Option<Ref<()>>,
     started_at: Stamp,
+    /// Otherwise, the request may have waited before `started_at`, and gets no duration.
+    is_start_known: bool,
     /// The `grpc-timeout`, or `u64::MAX`.
     timeout_ns: u64,
     trace: Option<TraceContext>,
@@ -78,13 +81,13 @@ pub(super) struct InFlightRequest {
 }
 
 impl InFlightRequest {
-    /// Begins a request, which may have been waiting for the service since `queued_at`. Returns `None`
-    /// if an outer layer counts the request.
+    /// Begins a request, after its `wait` for the service. Returns `None` if an
+    /// outer layer counts the request.
     #[inline(always)]
     pub(super) fn begin<B>(
         layer: &HttpLayer,
         request: &Request<B>,
-        queued_at: Option<Stamp>,
+        wait: Wait,
     ) -> Option<InFlightRequest> {
         let headers = request.headers();
         let RequestHead { protocol, timeout_ns, is_from_canary } = RequestHead::read(headers);
@@ -95,7 +98,8 @@ impl InFlightRequest {
         Some(InFlightRequest {
             waiting: if is_from_canary { None } else { route.start_waiting() },
             route,
-            started_at: queued_at.unwrap_or_else(Stamp::now),
+            started_at: if let Wait::Since(since) = wait { since } else { Stamp::now() },
+            is_start_known: !matches!(wait, Wait::Unknown),
             timeout_ns: timeout_ns.unwrap_or(u64::MAX),
             trace: layer.trace.and_then(|trace_of| trace_of(headers, request.extensions())),
             upload: None,
@@ -385,7 +389,7 @@ impl InFlightRequest {
     #[inline]
     fn record_completed(&mut self, status: &str, elapsed_ns: u64) {
         match self.route.handles(status) {
-            Some((requests, durations)) if self.trace.is_none() => {
+            Some((requests, durations)) if self.trace.is_none() && self.is_start_known => {
                 requests.inc();
                 durations.record_duration(Duration::from_nanos(elapsed_ns));
             }
@@ -400,6 +404,7 @@ impl InFlightRequest {
         let labels = [route.method, &route.name, status];
         counters.at(labels).inc();
         match &route.series.durations {
+            _ if !self.is_start_known => {}
             Durations::ByStatus(family) => self.record_duration(family.at(labels), duration),
             Durations::ByRoute(family) => {
                 self.record_duration(family.at([route.method, &route.name]), duration)

@@ -3,7 +3,7 @@
 
 use super::HttpLayer;
 use super::body::FollowedBody;
-use super::readiness::Readiness;
+use super::readiness::{Readiness, Wait};
 use super::request::{InFlightRequest, Phase, start_streaming};
 use http::{Request, Response};
 use http_body::Body;
@@ -11,7 +11,6 @@ use pin_project_lite::pin_project;
 use std::fmt;
 use std::pin::Pin;
 use std::task::{Context, Poll};
-use tachometer_engine::Stamp;
 
 impl<S> tower_layer::Layer<S> for HttpLayer {
     type Service = HttpService<S>;
@@ -45,8 +44,8 @@ where
     }
 
     fn call(&mut self, request: Request<B>) -> Self::Future {
-        let queued_at = self.readiness.end_wait();
-        HttpFuture::start(&self.readiness.layer, queued_at, &mut self.inner, request)
+        let wait = self.readiness.end_wait();
+        HttpFuture::start(&self.readiness.layer, wait, &mut self.inner, request)
     }
 }
 
@@ -65,11 +64,11 @@ impl<F> HttpFuture<F> {
     #[inline(always)]
     fn start<B>(
         layer: &HttpLayer,
-        queued_at: Option<Stamp>,
+        wait: Wait,
         service: &mut impl tower_service::Service<Request<B>, Future = F>,
         #[allow(unused_mut, reason = "only some features watch uploads")] mut request: Request<B>,
     ) -> Self {
-        let mut in_flight = InFlightRequest::begin(layer, &request, queued_at);
+        let mut in_flight = InFlightRequest::begin(layer, &request, wait);
         #[cfg(any(feature = "axum", feature = "tonic"))]
         if let Some(in_flight) = &mut in_flight {
             in_flight.upload = super::boxed::watch_upload(request.body_mut(), in_flight.is_grpc);

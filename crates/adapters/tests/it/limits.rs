@@ -56,13 +56,13 @@ fn the_wait_for_a_limit_is_part_of_the_duration() {
 }
 
 #[test]
-fn a_wait_is_not_charged_to_another_request() {
+fn a_request_whose_wait_is_unknown_is_counted_without_a_duration() {
     run_isolated(|| {
         run(async |engine, layer| {
             let respond = async |_: Request<()>| Ok::<_, Infallible>(Response::new(String::new()));
             let mut service = (layer, ConcurrencyLimitLayer::new(1)).layer(service_fn(respond));
             let first = service.ready().await.unwrap().call(Request::new(()));
-            // A load shedder asks once, and refuses its request.
+            // This may be a load shedder, which refuses its request, or a buffer, which keeps it.
             assert!(service.poll_ready(&mut Context::from_waker(Waker::noop())).is_pending());
             first.now_or_never().unwrap().unwrap();
             sleep(60 * SECOND).await;
@@ -70,7 +70,8 @@ fn a_wait_is_not_charged_to_another_request() {
 
             let now = engine.refresh();
             let durations = now.histogram(DURATION).unwrap();
-            assert_eq!((durations.count(), durations.sum()), (2, 0));
+            assert_eq!((durations.count(), durations.sum()), (1, 0));
+            assert_eq!(now.counter_with("http_requests_total", &[("status", "200")]), Ok(2));
         });
     });
 }
