@@ -24,6 +24,9 @@ export const instant = (expression, now, filter = state.filter) => ({ query: fil
  */
 const choiceOf = ({ query }) => JSON.stringify([query, state.to]);
 
+/** The seconds after which a query without an answer counts as failed, until the answer comes. */
+const OVERDUE = 15;
+
 /** Keeps the answer to an instant query up to date, with one request at a time. */
 export class Reading {
   /**
@@ -53,6 +56,9 @@ export class Reading {
     const { signal } = this.controller = new AbortController();
     Object.assign(this, { choice, shown: "", restsUntil: Infinity });
     let seconds = 0;
+    const overdue = setTimeout(() => {
+      this.fail(Object.assign(new Error(`No answer for ${OVERDUE} s. Still waiting.`), { query: parameters.query }));
+    }, 1000 * OVERDUE);
     try {
       const found = await answer("query", parameters, signal);
       signal.throwIfAborted();
@@ -62,6 +68,8 @@ export class Reading {
       if (signal.aborted) return;
       this.fail(/** @type {Failure} */ (error));
       if (isRefusal(error)) return;
+    } finally {
+      clearTimeout(overdue);
     }
     // Rest for at least as long as the query took, so that a table does not keep a large process busy.
     this.restsUntil = started + Math.max(1000 * seconds, 2 * (performance.now() - started));

@@ -366,6 +366,18 @@ fn a_fleet_without_node_ids_has_a_row_for_each_instance() {
         ["n3", "down", "–", "–", "–"],
     ]);
     wait_for_nodes(&browser, &expected);
+
+    // The rows are no longer current once a query goes without an answer.
+    browser.run(
+        "const fetch = window.fetch;
+        window.fetch = (url, options) =>
+          url.pathname.endsWith('/query') ? new Promise(() => {}) : fetch(url, options);",
+    );
+    browser.wait("an overdue answer", |browser| {
+        run(&mut process, &nodes, 1);
+        browser.text("#nodes .error")
+    });
+    wait_for_nodes(&browser, &json!([]));
 }
 
 #[test]
