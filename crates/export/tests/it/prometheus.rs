@@ -97,8 +97,8 @@ fn prometheus_reads_what_was_recorded() {
     assert!(is_close(sum, histogram.sum_exported()), "{sum}");
     prometheus.wait_for("raft_commit_latency_seconds_count", histogram.count() as f64);
     let buckets = buckets(&response);
-    // The 22 default bounds, and `+Inf`.
-    assert_eq!(buckets.len(), 23);
+    // The 29 default bounds, and `+Inf`.
+    assert_eq!(buckets.len(), 30);
     // Prometheus requests OpenMetrics, and stores bounds as they are written there.
     let open_metrics = OpenMetricsEncoder::new().to_vec(&snapshot);
     let open_metrics = String::from_utf8(open_metrics).unwrap();
