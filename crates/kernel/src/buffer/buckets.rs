@@ -163,19 +163,20 @@ pub(crate) fn try_record(buffer: ArenaPtr, descriptor: ArenaPtr, value: u64, n: 
     true
 }
 
-/// Like [`try_record`], for a value whose bucket has one of the histogram's `splits`.
-#[inline]
-pub(crate) fn try_record_split(
+/// Like [`try_record`], for a value whose bucket has one of the histogram's `splits`. It is inlined so
+/// that a value without a block, which is on its way to the journal, pays only for the first test.
+#[inline(always)]
+pub(crate) fn try_record_split<'a>(
     buffer: ArenaPtr,
     descriptor: ArenaPtr,
-    splits: Option<&Splits>,
+    splits: impl FnOnce() -> Option<&'a Splits>,
     value: u64,
     n: u64,
 ) -> bool {
     let entry = descriptor.byte_add(entry_offset(value));
     let layout = BlockLayout(entry.load_unsync(LAYOUT));
     let (1.., Ok(n @ 1..=FULL)) = (layout.0, u32::try_from(n)) else { return false };
-    let Some(offset) = layout.side_count(splits, value) else { return false };
+    let Some(offset) = layout.side_count(splits(), value) else { return false };
     buffer.add_exclusive(offset, n.into());
     add_to_totals(descriptor, entry, value, n);
     true
@@ -198,7 +199,7 @@ fn add_to_totals(descriptor: ArenaPtr, entry: ArenaPtr, value: u64, n: u32) {
 pub(crate) fn record(pool: Pool<'_>, slot: usize, scheme: Scheme, value: u64, n: u64) -> bool {
     block_for(pool, slot, scheme, value, false).is_some_and(|(descriptor, _)| {
         try_record(pool.buffer, descriptor, value, n)
-            || try_record_split(pool.buffer, descriptor, scheme.splits, value, n)
+            || try_record_split(pool.buffer, descriptor, || scheme.splits, value, n)
     })
 }
 
