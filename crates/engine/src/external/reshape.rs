@@ -88,9 +88,10 @@ fn to_hdr(
     // power-of-two ranges.
     let mut buckets = Vec::<(usize, u64)>::new();
     let mut pieces = Vec::new();
+    let above_all_bounds = splits.bounds().last().map_or(0, |last| last.saturating_add(1));
     for (low, high, count) in histogram.buckets() {
-        // The last bucket has no upper bound, so use its lower bound.
-        let value = if high == u64::MAX { low } else { high };
+        // The values of the last bucket are not known to be below any bound of `target`.
+        let value = if high == u64::MAX { low.max(above_all_bounds) } else { high };
         pieces.extend(splits.exceeded_by(value).map(|above| Piece { above, count }));
         let ordinal = bucket_layout.ordinal(value);
         match buckets.last_mut() {

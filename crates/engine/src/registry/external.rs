@@ -383,6 +383,15 @@ impl Tables {
         {
             return;
         }
+        // A histogram with explicit bounds is exported like the imported one, whose series can stay.
+        if let Cow::Owned(exported) = as_exported(definition)
+            && let Some(family) = self.families.get_mut(&definition.name)
+            && *family.definition == exported
+        {
+            let exported = std::mem::replace(&mut family.definition, Arc::new(definition.clone()));
+            self.converted_histograms.insert(definition.name.clone(), Some(exported));
+            self.edits.discard();
+        }
         let owners = self.sample_name_owners(definition).map(|other| other.definition.name.clone());
         let names: Vec<String> = owners.chain([definition.name.clone()]).collect();
         for name in names {

@@ -228,9 +228,36 @@ fn a_histogram_that_joins_a_timing_keeps_its_counts_at_their_common_bounds() {
         page += &format!("job_seconds_sum {}\njob_seconds_count {}\n", 9_000 * n, 1_111 * n);
         *text.lock().unwrap() = Some(page.leak());
         let exported = render_text(&engine);
-        for (bound, count) in [("1.0", n), ("2.5", 11 * n), ("5.0", 111 * n)] {
+        // The values above 5 s are not known to be below any higher bound.
+        let higher = [("10.0", 111 * n), ("3600.0", 111 * n), ("+Inf", 1_111 * n)];
+        for (bound, count) in [[("1.0", n), ("2.5", 11 * n), ("5.0", 111 * n)], higher].concat() {
             let line = format!("job_seconds_bucket{{le=\"{bound}\"}} {count}\n");
             assert!(exported.contains(&line), "no {line} in {exported}");
         }
+    }
+}
+
+#[test]
+fn an_included_series_keeps_its_start_when_a_timing_with_its_buckets_is_registered() {
+    let registry = Registry::new();
+    let (engine, text) = engine_with_include(&registry);
+    let page = "# HELP job_seconds Jobs.\n# TYPE job_seconds histogram\n\
+                job_seconds_bucket{le=\"1\"} 2\njob_seconds_bucket{le=\"+Inf\"} 3\n\
+                job_seconds_sum 9\njob_seconds_count 3\n";
+    *text.lock().unwrap() = Some(page);
+    let starts = || {
+        let json =
+            tachometer::Encoder::to_vec(&mut tachometer::OtlpEncoder::json(), &engine.refresh());
+        let json = String::from_utf8(json).unwrap();
+        let (_, points) = json.split_once("job_seconds").unwrap();
+        let start = |rest: &str| rest.split(',').next().unwrap().to_owned();
+        Vec::from_iter(points.split("startTimeUnixNano").skip(1).map(start))
+    };
+    let before = starts();
+    let own = registry.metric("job_seconds", "Jobs.").label("in", "own");
+    let _own = own.buckets(tachometer::Buckets::Fixed(&[1.0])).timing().unwrap();
+    for _ in 0..2 {
+        assert_eq!(starts()[0], before[0]);
+        assert_eq!(engine.refresh().histogram("job_seconds").unwrap().count(), 3);
     }
 }
