@@ -32,7 +32,10 @@
 //! | Histogram described in seconds, milliseconds, microseconds or nanoseconds, or with a name that ends in `_seconds` | [`Histogram`] in nanoseconds, rounded to the nearest and exported in seconds |
 //! | Histogram described in bytes (or kibibytes and so on), or with a name that ends in `_bytes` | [`Histogram`] in bytes |
 //! | Histogram described as a count, or with a name that ends in `_ns` or `_nanoseconds` | [`Histogram`] of integers |
-//! | Any other histogram | [`Histogram`] in [billionths](tachometer_engine::Unit::Billionths), even if all values are integers. Values can be up to 18 billion; larger ones are rejected |
+//! | Any other histogram | [`Histogram`] in [billionths](tachometer_engine::Unit::Billionths), even if all values are integers. |
+//!
+//! A value that does not fit these integers, such as a negative one, is counted too. From then on,
+//! snapshots have the metric as a [`FloatHistogram`] with the same bounds.
 //!
 //! # Names and labels
 //!
@@ -69,8 +72,7 @@
 //! - `conflict`: an update to a metric whose name is already used by another type, such as a gauge
 //!   with the name of a counter. A standard `process_*` counter or gauge that the registry already
 //!   exports from another source is ignored without being counted.
-//! - `value`: a value that a histogram cannot hold because it is negative, infinite, NaN or too
-//!   large.
+//! - `value`: a value of a histogram that is infinite or NaN.
 //! - `limit`: a request for a series beyond the metric's [limit](Recorder::limit). The series
 //!   `overflow="true"` is used instead.
 //!

@@ -27,10 +27,14 @@
 //! | Gauge | [`Gauge`] |
 //! | Histogram with the unit `s`, `ms`, `us` or `ns`, or a name that ends in `_seconds` | [`Histogram`] in nanoseconds, rounded to the nearest |
 //! | Histogram with the unit `By`, `KiBy`, `MiBy` or `GiBy`, or a name that ends in `_bytes` | [`Histogram`] in bytes |
-//! | Any other `f64` histogram | [`Histogram`] in billionths, for values up to 18 billion; larger values are rejected |
+//! | Any other `f64` histogram | [`Histogram`] in billionths |
 //! | Any other `u64` histogram | [`Histogram`] of integers |
 //! | Observable `u64` or `f64` counter | [`Counter`] or [`FloatCounter`], which resets when the observed value decreases |
 //! | Any other observable instrument | [`Gauge`] |
+//!
+//! A value that does not fit these integers, such as a negative one, is counted too. From then on,
+//! snapshots have the metric as a [`FloatHistogram`](tachometer_engine::FloatHistogram) with the
+//! same bounds.
 //!
 //! A histogram is exported with the bounds of `with_boundaries`, converted to its exported unit.
 //! Negative bounds are left out. If the remaining bounds are invalid, the default bounds are used

@@ -18,11 +18,11 @@ use sanitize::{
     exporter_name, fingerprint, sanitize_labels, sanitize_metric_name, strip_unit_suffix,
 };
 use std::collections::{HashMap, HashSet};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
 use tachometer_engine::adapter::{
-    SlotGuard, Watch, attached, configured_family_limit, register_slot, scope_without_overridden,
-    unbind,
+    OmittedValues, SlotGuard, Watch, attached, configured_family_limit, register_slot,
+    scope_without_overridden, unbind,
 };
 use tachometer_engine::columns::is_histogram;
 use tachometer_engine::diagnostics::{Level, log_message};
@@ -143,6 +143,8 @@ pub(crate) struct ResolvedSeries<M> {
     pub(crate) metric: M,
     pub(crate) slot: SlotGuard,
     pub(crate) conversion: Conversion,
+    /// Counts the values that a histogram's buckets cannot hold, from the first such value on.
+    pub(crate) omitted: OnceLock<Option<OmittedValues>>,
     /// Whether this is the series `overflow="true"`, which all label sets beyond the metric's limit
     /// share. It must not be cached, because it does not belong to one label set.
     pub(crate) is_overflow: bool,
@@ -270,10 +272,10 @@ impl Registrar {
         name: &str,
         labels: impl Iterator<Item = (&'a str, &'a str)>,
     ) -> Option<ResolvedSeries<M>> {
-        let ResolvedSeries { metric: (), slot, conversion, is_overflow, is_new } =
+        let ResolvedSeries { metric: (), slot, conversion, omitted, is_overflow, is_new } =
             self.find_or_register_slot(M::KIND, name, labels, None)?;
         let metric = M::from_slot(slot.clone())?;
-        Some(ResolvedSeries { metric, slot, conversion, is_overflow, is_new })
+        Some(ResolvedSeries { metric, slot, conversion, omitted, is_overflow, is_new })
     }
 
     /// Like `find_or_register`, but returns only the series' slot (its storage in the engine),
@@ -310,7 +312,8 @@ impl Registrar {
         table.metrics.entry(key.clone()).or_insert(info);
         self.refused.limit.add(is_overflow.into());
         let is_new = !is_overflow && self.count_series(&mut table, key, labels, &slot);
-        Some(ResolvedSeries { metric: (), slot, conversion, is_overflow, is_new })
+        let omitted = OnceLock::new();
+        Some(ResolvedSeries { metric: (), slot, conversion, omitted, is_overflow, is_new })
     }
 
     /// Counts a series towards the limit of the metric `key`. Returns `false` if it is counted

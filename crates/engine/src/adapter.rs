@@ -19,6 +19,7 @@ pub use crate::record::current_trace::{
 pub use crate::record::family::kept::Kept;
 pub use crate::record::family::lookup::record_duration_with_exemplar;
 pub use crate::record::family::of::origin_of;
+pub use crate::record::float::omitted::OmittedValues;
 pub use crate::record::lease::{Lease, LeasedBuckets};
 pub use crate::record::outlet::{CounterOutlet, HistogramOutlet};
 pub use crate::record::stages::list_if_slow;

@@ -65,7 +65,7 @@ impl HistogramSnapshot {
     pub fn explicit(&self) -> Option<&ExplicitBuckets> {
         match &self.explicit {
             Explicit::Derived(bounds, cached) => {
-                let derive = || ExplicitBuckets::derive(bounds, &self.counts, self.unit);
+                let derive = || ExplicitBuckets::derive((*bounds).into(), &self.counts, self.unit);
                 Some(cached.get_or_init(|| Box::new(derive())))
             }
             other => other.stored(),
@@ -75,6 +75,11 @@ impl HistogramSnapshot {
     /// Returns the explicit buckets, but only if they hold values that the HDR buckets omit.
     fn explicit_if_hdr_incomplete(&self) -> Option<&ExplicitBuckets> {
         self.explicit.stored().filter(|explicit| explicit.count() != self.counts.count())
+    }
+
+    /// Whether this is a histogram of integers that a float histogram of `unit` can continue.
+    fn can_widen_to(&self, unit: Unit) -> bool {
+        !self.has_explicit() && self.unit == unit
     }
 
     /// Whether the minimum and maximum are known, which requires that the HDR buckets hold all
@@ -327,15 +332,16 @@ pub trait HistogramExt {
     /// metric's `name`. With `_ms`, for example, values are billionths of a millisecond.
     fn set_time_unit(&mut self, name: &str);
 
-    /// Converts a histogram of whole units to the unit of `definition`, which must be billionths of
-    /// those units. Returns `None` for any other pair of units, and for a float histogram.
+    /// Converts a histogram of integers to the `definition` that its metric has changed to: from
+    /// whole units to billionths of them, or to a float histogram of the same unit. Returns `None` if
+    /// neither applies.
     ///
     /// The count, sum, minimum and maximum stay exact. Each bucket always maps to the same target
     /// bucket, so a converted snapshot can be subtracted from a later one of the same series.
-    fn to_billionths(&self, definition: &Definition) -> Option<HistogramSnapshot>;
+    fn converted_for(&self, definition: &Definition) -> Option<HistogramSnapshot>;
 
-    /// Like [`HistogramExt::to_billionths`], for the unit of a `later` snapshot of the same series.
-    fn to_billionths_of(&self, later: &HistogramSnapshot) -> Option<HistogramSnapshot>;
+    /// Like [`HistogramExt::converted_for`], for the form of a `later` snapshot of the same series.
+    fn converted_like(&self, later: &HistogramSnapshot) -> Option<HistogramSnapshot>;
 }
 
 impl HistogramExt for HistogramSnapshot {
@@ -456,14 +462,27 @@ impl HistogramExt for HistogramSnapshot {
         }
     }
 
-    fn to_billionths(&self, definition: &Definition) -> Option<HistogramSnapshot> {
+    fn converted_for(&self, definition: &Definition) -> Option<HistogramSnapshot> {
+        if definition.kind == Kind::FloatHistogram && self.can_widen_to(definition.unit) {
+            let explicit = Explicit::Derived(definition.bounds(), OnceLock::new());
+            return Some(HistogramSnapshot { explicit, ..self.clone() });
+        }
         let mut converted = self.scaled_to(definition.unit, || splits_of(definition).first())?;
         // Histograms with different units of time can be neither merged nor subtracted.
         converted.set_time_unit(&definition.name);
         Some(converted)
     }
 
-    fn to_billionths_of(&self, later: &HistogramSnapshot) -> Option<HistogramSnapshot> {
+    fn converted_like(&self, later: &HistogramSnapshot) -> Option<HistogramSnapshot> {
+        if self.can_widen_to(later.unit)
+            && let Some(later) = later.explicit()
+        {
+            let explicit = ExplicitBuckets::derive(later.bounds.clone(), &self.counts, self.unit);
+            return Some(HistogramSnapshot {
+                explicit: Explicit::Stored(explicit),
+                ..self.clone()
+            });
+        }
         Some(HistogramSnapshot {
             scale: later.scale,
             ..self.scaled_to(later.unit, || later.counts.parts().0.splits())?

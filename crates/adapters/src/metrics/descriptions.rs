@@ -31,7 +31,7 @@ impl Descriptions {
     ) {
         let hash = HASHER.hash_one(name);
         let is_key = |key: &(Kind, Box<str>)| key.0 == kind && *key.1 == *name;
-        let unit = conversion.map(|Conversion { unit, scale }| (unit as u8, scale.to_bits()));
+        let unit = conversion.map(|Conversion { unit, scale, .. }| (unit as u8, scale.to_bits()));
         let description = HASHER.hash_one((help, unit)) | 1;
         // Acquire, with the release below: the registrar has the description that is skipped.
         let last = self.0.with(hash, is_key, |last| last.load(Ordering::Acquire));

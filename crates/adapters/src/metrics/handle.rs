@@ -22,8 +22,8 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tachometer_engine::adapter::{
-    ExpiryAction, GaugeChange, IdleState, Lease, LeasedBuckets, SlotGuard, SweepContext, Watch,
-    current_trace, has_trace_source,
+    ExpiryAction, GaugeChange, IdleState, Lease, LeasedBuckets, OmittedValues, SlotGuard,
+    SweepContext, Watch, current_trace, has_trace_source,
 };
 use tachometer_engine::columns::is_histogram;
 use tachometer_engine::{Counter, FloatHistogram, Gauge, Histogram, Kind};
@@ -75,6 +75,10 @@ struct Registration {
     slot: Option<SlotGuard>,
     watch: Option<Watch>,
     idle: IdleState,
+    /// Counts the values that a histogram's buckets cannot hold, from the first such value on.
+    omitted: Option<OmittedValues>,
+    /// Whether there was such a value since the last sweep. It does not change the slot's count.
+    has_new_omitted: bool,
 }
 
 impl Registration {
@@ -226,7 +230,8 @@ impl<M: NativeMetric> Handle<M> {
         let Some(slot) = &registration.slot else { return true };
         let Some(timeout) = timeout else { return false };
         let count = context.count_of(slot);
-        let was_updated = registration.idle.update_count(count);
+        let was_updated = registration.idle.update_count(count)
+            | std::mem::take(&mut registration.has_new_omitted);
         match registration.idle.step(context, was_updated, |idle_time| idle_time >= timeout) {
             ExpiryAction::Keep => {}
             ExpiryAction::Revoke => self.lease.revoke(),
@@ -345,17 +350,39 @@ impl Handle<Histogram> {
         self.record_or_restore(|| self.lease.record(recorded, n));
     }
 
-    /// Records a value that is very large or invalid, or that may have an exemplar.
+    /// Records a value that is not a small whole number of the unit, or that may have an exemplar.
     #[cold]
     #[inline(never)]
     fn record_special(&self, value: f64, n: u64) {
         let Some(recorded) = self.conversion.to_integer(value) else {
-            return self.registrar.refused.value.add(n);
+            return self.record_omitted(self.conversion.to_exported(value), n);
         };
         match current_trace() {
             Some(ids) => self.record_or_restore(|| self.lease.record_traced(recorded, n, ids)),
             None => self.record_integer(recorded, n),
         }
+    }
+
+    /// Records a value, in the exported unit, that the histogram's buckets cannot hold.
+    fn record_omitted(&self, value: f64, n: u64) {
+        if !value.is_finite() {
+            return self.registrar.refused.value.add(n);
+        }
+        self.record_or_restore(|| {
+            // The lock keeps the series from expiring until the value is recorded.
+            let registration = &mut *self.registration.lock();
+            let Some(slot) = &registration.slot else { return false };
+            if registration.omitted.is_none() {
+                let registry = self.registrar.registry.upgrade();
+                registration.omitted = registry.and_then(|it| OmittedValues::of(&it, slot));
+            }
+            match &registration.omitted {
+                Some(omitted) => omitted.record(value, n),
+                None => self.registrar.refused.value.add(n),
+            }
+            registration.has_new_omitted = true;
+            true
+        });
     }
 }
 

@@ -75,7 +75,8 @@ where
 {
     fn measure(&self, value: T, attributes: &[KeyValue]) {
         let refused = &self.registrar.refused;
-        let record = |resolved: &ResolvedSeries<M>| self.record.record(resolved, value, refused);
+        let record =
+            |resolved: &ResolvedSeries<M>| self.record.record(resolved, value, &self.registrar);
         if !self.record.accepts(value) {
             refused.value.inc();
         } else if self.with_series(attributes, record).is_none() {
@@ -127,7 +128,7 @@ where
             return self.measure_unbound(value);
         }
         let Instrument { record, registrar, .. } = &self.instrument;
-        record.record(&self.resolved, value, &registrar.refused);
+        record.record(&self.resolved, value, registrar);
     }
 }
 

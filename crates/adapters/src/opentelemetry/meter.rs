@@ -6,7 +6,7 @@ use super::observable::ObservableInstrument;
 use super::observation::Reporter;
 use super::record::{AddFloat, RecordUnscaled, add, add_signed, record_float, record_integer};
 use crate::cache::{Cache, HASHER};
-use crate::registrar::{Conversion, NativeMetric, RefusalCounters, Registrar, ResolvedSeries};
+use crate::registrar::{Conversion, NativeMetric, Registrar, ResolvedSeries};
 use opentelemetry::metrics::{
     self as api, AsyncInstrumentBuilder, HistogramBuilder, InstrumentBuilder, InstrumentProvider,
 };
@@ -141,7 +141,7 @@ impl Instruments {
 /// Expands to a closure that sets a gauge to a value of type `$number`.
 macro_rules! set {
     ($number:ty) => {
-        |resolved: &ResolvedSeries<Gauge>, value: $number, _: &RefusalCounters| {
+        |resolved: &ResolvedSeries<Gauge>, value: $number, _: &Registrar| {
             resolved.metric.set(value as f64)
         }
     };

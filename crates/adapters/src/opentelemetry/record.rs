@@ -1,7 +1,7 @@
 //! Records a value of the OpenTelemetry API in a series of each metric type.
 
-use crate::registrar::{RefusalCounters, ResolvedSeries};
-use tachometer_engine::adapter::current_trace;
+use crate::registrar::{Registrar, ResolvedSeries};
+use tachometer_engine::adapter::{OmittedValues, current_trace};
 use tachometer_engine::{Counter, FloatCounter, FloatHistogram, Gauge, Histogram, UpDownCounter};
 
 /// Records an OpenTelemetry value of type `T` in a series of type `M`.
@@ -12,15 +12,15 @@ pub(super) trait Record<M, T>: Copy + Send + Sync + 'static {
         true
     }
 
-    fn record(self, resolved: &ResolvedSeries<M>, value: T, refused: &RefusalCounters);
+    fn record(self, resolved: &ResolvedSeries<M>, value: T, registrar: &Registrar);
 }
 
-impl<M, T, F: Fn(&ResolvedSeries<M>, T, &RefusalCounters) + Copy + Send + Sync + 'static>
-    Record<M, T> for F
+impl<M, T, F: Fn(&ResolvedSeries<M>, T, &Registrar) + Copy + Send + Sync + 'static> Record<M, T>
+    for F
 {
     #[inline(always)]
-    fn record(self, resolved: &ResolvedSeries<M>, value: T, refused: &RefusalCounters) {
-        self(resolved, value, refused);
+    fn record(self, resolved: &ResolvedSeries<M>, value: T, registrar: &Registrar) {
+        self(resolved, value, registrar);
     }
 }
 
@@ -39,16 +39,11 @@ macro_rules! impl_add_float {
             }
 
             #[inline(always)]
-            fn record(
-                self,
-                resolved: &ResolvedSeries<$metric>,
-                value: f64,
-                refused: &RefusalCounters,
-            ) {
+            fn record(self, resolved: &ResolvedSeries<$metric>, value: f64, registrar: &Registrar) {
                 if Record::<$metric, f64>::accepts(self, value) {
                     resolved.metric.add(value);
                 } else {
-                    refused.value.inc();
+                    registrar.refused.value.inc();
                 }
             }
         }
@@ -67,14 +62,9 @@ pub(super) struct RecordUnscaled {
 
 impl Record<FloatHistogram, f64> for RecordUnscaled {
     #[inline]
-    fn record(
-        self,
-        resolved: &ResolvedSeries<FloatHistogram>,
-        value: f64,
-        refused: &RefusalCounters,
-    ) {
+    fn record(self, resolved: &ResolvedSeries<FloatHistogram>, value: f64, registrar: &Registrar) {
         if !value.is_finite() {
-            refused.value.inc();
+            registrar.refused.value.inc();
         } else if self.is_traced
             && let Some((trace_id, span_id)) = current_trace()
         {
@@ -87,27 +77,18 @@ impl Record<FloatHistogram, f64> for RecordUnscaled {
 
 impl Record<FloatHistogram, u64> for RecordUnscaled {
     #[inline]
-    fn record(
-        self,
-        resolved: &ResolvedSeries<FloatHistogram>,
-        value: u64,
-        refused: &RefusalCounters,
-    ) {
-        self.record(resolved, value as f64, refused);
+    fn record(self, resolved: &ResolvedSeries<FloatHistogram>, value: u64, registrar: &Registrar) {
+        self.record(resolved, value as f64, registrar);
     }
 }
 
 #[inline]
-pub(super) fn add(resolved: &ResolvedSeries<Counter>, value: u64, _: &RefusalCounters) {
+pub(super) fn add(resolved: &ResolvedSeries<Counter>, value: u64, _: &Registrar) {
     resolved.metric.add(value);
 }
 
 #[inline]
-pub(super) fn add_signed(
-    resolved: &ResolvedSeries<UpDownCounter>,
-    value: i64,
-    _: &RefusalCounters,
-) {
+pub(super) fn add_signed(resolved: &ResolvedSeries<UpDownCounter>, value: i64, _: &Registrar) {
     resolved.metric.add(value);
 }
 
@@ -116,24 +97,40 @@ pub(super) fn add_signed(
 pub(super) fn record_integer<const IS_TRACED: bool>(
     resolved: &ResolvedSeries<Histogram>,
     value: u64,
-    _: &RefusalCounters,
+    registrar: &Registrar,
 ) {
     let recorded = match resolved.conversion.scale {
-        1.0 => value,
-        scale => value.saturating_mul(scale as u64),
+        1.0 => Some(value),
+        scale => value.checked_mul(scale as u64),
     };
-    observe::<IS_TRACED>(&resolved.metric, recorded);
+    match recorded {
+        Some(recorded) => observe::<IS_TRACED>(&resolved.metric, recorded),
+        None => record_omitted(resolved, resolved.conversion.to_exported(value as f64), registrar),
+    }
 }
 
 #[inline]
 pub(super) fn record_float<const IS_TRACED: bool>(
     resolved: &ResolvedSeries<Histogram>,
     value: f64,
-    refused: &RefusalCounters,
+    registrar: &Registrar,
 ) {
     match resolved.conversion.to_integer(value) {
         Some(recorded) => observe::<IS_TRACED>(&resolved.metric, recorded),
-        None => refused.value.inc(),
+        None => record_omitted(resolved, resolved.conversion.to_exported(value), registrar),
+    }
+}
+
+/// Records a value, in the exported unit, that the histogram's buckets cannot hold.
+#[cold]
+fn record_omitted(resolved: &ResolvedSeries<Histogram>, value: f64, registrar: &Registrar) {
+    let find = || OmittedValues::of(&registrar.registry.upgrade()?, &resolved.slot);
+    if value.is_finite()
+        && let Some(omitted) = resolved.omitted.get_or_init(find)
+    {
+        omitted.record(value, 1);
+    } else {
+        registrar.refused.value.inc();
     }
 }
 

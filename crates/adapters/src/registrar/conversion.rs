@@ -11,23 +11,33 @@ pub(crate) struct Conversion {
     /// The factor from the caller's values to the recorded integers, such as 1e9 from seconds to
     /// nanoseconds.
     pub(crate) scale: f64,
+    /// The largest share of a value that rounding may change.
+    pub(crate) tolerance: f64,
 }
 
 impl Conversion {
     /// For whole numbers.
-    pub(crate) const INTEGERS: Conversion = Conversion { unit: Unit::None, scale: 1.0 };
-    /// For fractional values. They are recorded in billionths, so a `u64` holds up to 18 billion.
-    pub(crate) const BILLIONTHS: Conversion = Conversion { unit: Unit::Billionths, scale: 1e9 };
+    pub(crate) const INTEGERS: Conversion =
+        Conversion { unit: Unit::None, scale: 1.0, tolerance: 0.0 };
+    /// For fractional values. They are recorded in billionths, so a `u64` holds up to 18 billion. None
+    /// is rounded to zero.
+    pub(crate) const BILLIONTHS: Conversion =
+        Conversion { unit: Unit::Billionths, scale: 1e9, tolerance: 0.5 };
 
     /// For durations. `nanoseconds` is the length of the caller's unit, such as 1e6 for
     /// milliseconds.
     pub(crate) const fn time(nanoseconds: f64) -> Conversion {
-        Conversion { unit: Unit::Nanoseconds, scale: nanoseconds }
+        Conversion { unit: Unit::Nanoseconds, scale: nanoseconds, tolerance: 1.0 }
     }
 
     /// For sizes. `bytes` is the size of the caller's unit, such as 1024 for kibibytes.
     pub(crate) const fn size(bytes: f64) -> Conversion {
-        Conversion { unit: Unit::Bytes, scale: bytes }
+        // A size in a larger unit has often been rounded, and is then no whole number of bytes.
+        Conversion {
+            unit: Unit::Bytes,
+            scale: bytes,
+            tolerance: if bytes > 1.0 { 0.5 } else { 0.0 },
+        }
     }
 
     /// Infers the conversion from the suffix of `name`. Returns `fallback` for other suffixes.
@@ -36,24 +46,26 @@ impl Conversion {
             name if name.ends_with("_seconds") => Conversion::time(1e9),
             name if name.ends_with("_bytes") => Conversion::size(1.0),
             // Nanosecond values are too large for `BILLIONTHS`, and have no meaningful fractions.
-            name if name.ends_with("_ns") || name.ends_with("_nanoseconds") => Conversion::INTEGERS,
+            name if name.ends_with("_ns") || name.ends_with("_nanoseconds") => {
+                Conversion { tolerance: 1.0, ..Conversion::INTEGERS }
+            }
             _ => fallback,
         }
     }
 
-    /// Scales `value` and rounds it to the nearest integer.
-    ///
-    /// Returns `None` if `value` is negative, infinite or NaN, or if the result exceeds `u64::MAX`.
-    /// With a scale of 1, a result that is too large saturates instead.
+    /// Converts `value` to the exported unit, such as seconds.
+    pub(crate) fn to_exported(self, value: f64) -> f64 {
+        value / (self.unit.divisor() as f64 / self.scale)
+    }
+
+    /// Scales `value` and rounds it to the nearest integer. Returns `None` if that is not a `u64`,
+    /// or is beyond the tolerance.
     #[inline]
     pub(crate) fn to_integer(self, value: f64) -> Option<u64> {
         const TWO_POW_64: f64 = 18_446_744_073_709_551_616.0;
         self.to_integer_fast(value).or_else(|| {
             let scaled = value * self.scale;
-            // The cast saturates. That is acceptable only for a scale of 1, where
-            // `scaled == value`.
-            let fits = scaled < TWO_POW_64 || scaled == value;
-            ((0.0..f64::INFINITY).contains(&value) && fits).then_some(scaled as u64)
+            ((0.0..TWO_POW_64).contains(&scaled) && scaled.fract() == 0.0).then_some(scaled as u64)
         })
     }
 
@@ -69,7 +81,9 @@ impl Conversion {
         let is_in_range = scaled.to_bits() < TWO_POW_52.to_bits();
         // Between 2⁵² and 2⁵³, consecutive bit patterns are consecutive integers. Subtracting the
         // bits of 2⁵² therefore leaves the rounded value.
-        is_in_range.then(|| (scaled + TWO_POW_52).to_bits() - TWO_POW_52.to_bits())
+        let biased = scaled + TWO_POW_52;
+        (is_in_range && (biased - TWO_POW_52 - scaled).abs() <= scaled * self.tolerance)
+            .then(|| biased.to_bits() - TWO_POW_52.to_bits())
     }
 }
 
@@ -98,7 +112,7 @@ mod tests {
         let magnitudes = (0..64).map(|bits| 1.371_828 * 2_f64.powi(bits));
         for value in boundaries.into_iter().chain(magnitudes) {
             let expected = value.round_ties_even() as u64;
-            assert_eq!(Conversion::INTEGERS.to_integer(value), Some(expected), "{value}");
+            assert_eq!(Conversion::time(1.0).to_integer(value), Some(expected), "{value}");
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Integration tests of `tachometer-adapters`.
 
 mod allocations;
+mod any_value;
 mod bodies;
 mod clock_change;
 mod exemplars;

@@ -158,8 +158,6 @@ fn type_conflicts_and_invalid_values_are_counted_without_a_panic() {
         for value in [-1.0, f64::NAN, f64::INFINITY, f64::NEG_INFINITY] {
             histogram!("values").record(value);
         }
-        // A histogram without a unit holds values up to 18 billion, so 2e10 is refused. A histogram
-        // that is described as a count holds much larger values.
         histogram!("values").record(2e10);
         histogram!("values").record(1e10);
         describe_histogram!("amounts", Unit::Count, "Amounts.");
@@ -170,10 +168,10 @@ fn type_conflicts_and_invalid_values_are_counted_without_a_panic() {
     assert_eq!(value(&samples, "native", &[]), Some("3"));
     // Three updates of `x` and one of `native` have the wrong type.
     assert_eq!(refused(&samples, "conflict"), 4);
-    assert_eq!(refused(&samples, "value"), 5);
-    assert_eq!(value(&samples, "values_sum", &[]), Some("10000000000"));
+    assert_eq!(refused(&samples, "value"), 3);
+    assert_eq!(value(&samples, "values_sum", &[]), Some("29999999999"));
     assert_eq!(value(&samples, "amounts_sum", &[]), Some("1000000000000000"));
-    assert_eq!(value(&samples, "values_count", &[]), Some("1"));
+    assert_eq!(value(&samples, "values_count", &[]), Some("3"));
 }
 
 #[test]

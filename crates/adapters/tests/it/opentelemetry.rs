@@ -49,13 +49,13 @@ fn every_kind_of_instrument_is_exported() {
     assert_eq!(sample("balance", &[]), "-1.5");
     assert_eq!(sample("temperature", &[]), "21.5");
     assert_eq!((sample("level", &[]), sample("depth", &[])), ("3".to_owned(), "-3".to_owned()));
-    assert_eq!(sample("http_server_duration_seconds_count", &[]), "2");
-    assert_eq!(sample("http_server_duration_seconds_sum", &[]).parse::<f64>().unwrap(), 0.3);
+    assert_eq!(sample("http_server_duration_seconds_count", &[]), "3");
+    assert_eq!(sample("http_server_duration_seconds_sum", &[]).parse::<f64>().unwrap(), -0.7);
     assert_eq!(sample("wait_seconds_sum", &[("n", "7")]), "0.25");
     assert_eq!(sample("body_size_bytes_sum", &[]), "4096");
-    // The refused values are -1 for `euros`, and -1 and NaN for the latency.
+    // The refused values are -1 for `euros`, and NaN for the latency.
     let refused = [("facade", "opentelemetry"), ("reason", "value")];
-    assert_eq!(sample("tachometer_facade_refused_total", &refused), "3");
+    assert_eq!(sample("tachometer_facade_refused_total", &refused), "2");
 }
 
 #[test]
@@ -333,7 +333,7 @@ fn bound_instruments_record_in_the_series_of_their_attributes() {
     );
     assert_eq!(sample("temperature", &[]), "21.5");
     assert_eq!((sample("level", &[]), sample("depth", &[])), ("3".to_owned(), "-3".to_owned()));
-    assert_eq!(sample("duration_seconds_count", &[]), "2");
+    assert_eq!(sample("duration_seconds_count", &[]), "3");
     assert_eq!(sample("wait_seconds_sum", &[("b", "7")]), "0.25");
     let refused = |reason| {
         sample(
@@ -341,8 +341,8 @@ fn bound_instruments_record_in_the_series_of_their_attributes() {
             &[("facade", "opentelemetry"), ("reason", reason)],
         )
     };
-    // The refused values are NaN for `balance`, -0.25 and NaN for `euros`, and -1 for `latency`.
-    assert_eq!((refused("conflict").as_str(), refused("value").as_str()), ("1", "4"));
+    // The refused values are NaN for `balance`, and -0.25 and NaN for `euros`.
+    assert_eq!((refused("conflict").as_str(), refused("value").as_str()), ("1", "3"));
 }
 
 #[test]

@@ -9,7 +9,7 @@ use tachometer_model::snapshot::histogram::HistogramExt as _;
 
 /// Returns the sum and the number of values in one histogram's `cells`. The first cell is the sum,
 /// and the others are buckets. Missing trailing cells count as zero.
-fn sum_and_count(cells: &[u64]) -> (f64, u64) {
+pub(super) fn sum_and_count(cells: &[u64]) -> (f64, u64) {
     let (sum, buckets) = cells.split_first().unwrap_or((&0, &[]));
     (f64::from_bits(*sum), buckets.iter().fold(0, |total, count| total.wrapping_add(*count)))
 }
@@ -39,4 +39,19 @@ pub(super) fn histogram(
             .with_explicit(definition, cumulative, count, sum),
         None => HistogramSnapshot::from_explicit(definition, cumulative, count, sum),
     }
+}
+
+/// Like [`histogram`], for `cells` that have only the values that `hdr_counts` omit.
+pub(super) fn with_omitted(
+    definition: &Definition,
+    cells: &[u64],
+    hdr_counts: Option<&SharedCounts>,
+    spare_rows: &mut SpareRows,
+) -> HistogramSnapshot {
+    let mut all = histogram(definition, cells, None, spare_rows);
+    if let Some(counts) = hdr_counts {
+        let merged = all.merge(&HistogramSnapshot::from_all_counts(definition, counts.clone()));
+        debug_assert!(merged.is_ok(), "both have the same definition");
+    }
+    all
 }

@@ -9,7 +9,8 @@
 use super::sources::{Source, Sources, ValueIndex};
 use super::{float_histogram, paired};
 use crate::logging::{Level, log_message};
-use crate::{Definition, HistogramSnapshot, Precision, Unit};
+use crate::registry::omitted::Omitted;
+use crate::{Definition, HistogramSnapshot, Kind, Precision, Unit};
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -58,14 +59,21 @@ pub(super) fn adapt_to_layout(sources: &Sources, columns: &mut Columns) {
         // Any series may have moved. Start with empty rows, and copy each old row to its new index.
         let old_columns = std::mem::replace(columns, Columns::with_capacity_for(layout.clone()));
         let old_indices: HashMap<_, _> = histogram_series(&old_columns.layout)
-            .map(|series| (series.identity(), series.value_index))
+            .map(|(_, series)| (series.identity(), series.value_index))
             .collect();
         for index in 0..layout.histograms {
             columns.push(empty_row(index));
         }
-        for series in histogram_series(layout) {
+        for (family, series) in histogram_series(layout) {
             if let Some(&index) = old_indices.get(&series.identity()) {
-                columns.set(series.value_index, old_columns.histogram_row(index));
+                let mut row = old_columns.histogram_row(index);
+                // The metric may have been widened to a float histogram.
+                if family.definition.kind == Kind::FloatHistogram
+                    && let Some(converted) = row.histogram.converted_for(&family.definition)
+                {
+                    row.histogram = Arc::new(converted);
+                }
+                columns.set(series.value_index, row);
             }
         }
     }
@@ -73,9 +81,9 @@ pub(super) fn adapt_to_layout(sources: &Sources, columns: &mut Columns) {
     columns.extremes.fill(Extremes::default());
 }
 
-fn histogram_series(layout: &Layout) -> impl Iterator<Item = &SeriesLayout> {
+fn histogram_series(layout: &Layout) -> impl Iterator<Item = (&FamilyLayout, &SeriesLayout)> {
     let families = layout.families.iter().filter(|family| is_histogram(family.definition.kind));
-    families.flat_map(|family| &family.series)
+    families.flat_map(|family| family.series.iter().map(move |series| (family, series)))
 }
 
 fn row(histogram: Arc<HistogramSnapshot>, version: u64) -> HistogramRow {
@@ -88,6 +96,7 @@ pub(super) fn read(
     sources: &Sources,
     cutter: &mut Cutter,
     external_values: &mut StoreReader,
+    omitted: &Omitted,
     now: Duration,
     columns: &mut Columns,
     mut increases: Option<&mut BucketDeltas>,
@@ -98,9 +107,16 @@ pub(super) fn read(
         let family = &sources.layout.families[*family as usize];
         let last_version = columns.versions[index];
         match source {
-            ValueSource::Histogram(slot) if cutter.version(*slot) != last_version => {
-                cutter.prefetch_histogram(*slot);
-                changed.push(ChangedRow { index, hdr_slot: *slot, first_cell: None, family });
+            &ValueSource::Histogram(hdr_slot) => {
+                // Cells that are newer than the layout have no values in this cut.
+                let cells = (omitted.get(hdr_slot))
+                    .filter(|_| family.definition.kind == Kind::FloatHistogram)
+                    .map_or(Cells::None, |cells| Cells::Omitted(cells.0.slot));
+                let row = ChangedRow { index, hdr_slot, cells, family };
+                if row.version(cutter) != last_version {
+                    cutter.prefetch_histogram(hdr_slot);
+                    changed.push(row);
+                }
             }
             // A float histogram. Its cells (the sum and the bucket counts) have no version, so
             // compare them with the row.
@@ -119,7 +135,7 @@ pub(super) fn read(
                 {
                     let hdr_slot = *hdr_slot as usize;
                     cutter.prefetch_histogram(hdr_slot);
-                    changed.push(ChangedRow { index, hdr_slot, first_cell: Some(*slot), family });
+                    changed.push(ChangedRow { index, hdr_slot, cells: Cells::All(*slot), family });
                 }
             }
             // A histogram that records integers in one slot and durations in a second slot.
@@ -149,14 +165,43 @@ fn cells<'a>(cutter: &'a Cutter, family: &FamilyLayout, slot: usize) -> &'a [u64
     cutter.scalars(slot..slot + family.bounds.len() + 2)
 }
 
+/// Returns the number of values that the HDR buckets of `histogram` omit.
+fn omitted_count(histogram: &HistogramSnapshot) -> u64 {
+    histogram.count().wrapping_sub(histogram.counts().count())
+}
+
+/// Which values of a series are counted in cells, with the slot of the first cell.
+#[derive(Clone, Copy, PartialEq)]
+enum Cells {
+    None,
+    /// Those that its HDR buckets [omit](crate::registry::omitted).
+    Omitted(usize),
+    All(usize),
+}
+
 /// A row that has new values.
 struct ChangedRow<'a> {
     index: usize,
     /// The slot of its HDR buckets.
     hdr_slot: usize,
-    /// The slot of a float histogram's first cell, or `None` for an HDR histogram.
-    first_cell: Option<usize>,
+    cells: Cells,
     family: &'a FamilyLayout,
+}
+
+impl ChangedRow<'_> {
+    /// Returns the version of the row's values in the last cut.
+    fn version(&self, cutter: &Cutter) -> u64 {
+        let hdr_version = cutter.version(self.hdr_slot);
+        match self.cells {
+            Cells::None => hdr_version,
+            Cells::Omitted(first) => {
+                let (_, count) = float_histogram::sum_and_count(cells(cutter, self.family, first));
+                hdr_version.wrapping_add(count.rotate_left(32))
+            }
+            // A float histogram has no version of its own.
+            Cells::All(_) => cutter.cuts(),
+        }
+    }
 }
 
 /// Reads the `changed` rows, and empties the list.
@@ -171,7 +216,7 @@ fn read_changed(
     for row in &*changed {
         prefetch::shared(&columns.histograms[row.index]);
         let Some(counts) = cutter.counts(row.hdr_slot) else { continue };
-        if increases.is_some() || row.first_cell.is_some() {
+        if increases.is_some() || row.cells != Cells::None {
             counts.prefetch();
         } else {
             counts.prefetch_reference_counts();
@@ -186,31 +231,34 @@ fn read_changed(
         earlier().chain(later).for_each(SharedCounts::prefetch_buckets);
     }
 
-    for ChangedRow { index, hdr_slot, first_cell, family } in changed.drain(..) {
+    for row in changed.drain(..) {
+        let version = row.version(cutter);
+        let ChangedRow { index, hdr_slot, cells: row_cells, family } = row;
         let definition = &*family.definition;
         let last = &columns.histograms[index];
         let mut extremes = cutter.take_extremes(hdr_slot);
         let counts = cutter.counts(hdr_slot);
         let spare_rows = &mut columns.spare_rows;
-        let next = match first_cell {
-            Some(first) => {
+        let next = match row_cells {
+            Cells::All(first) => {
                 let cells = cells(cutter, family, first);
-                let next = float_histogram::histogram(definition, cells, counts, spare_rows);
-                // The extremes come from the HDR buckets, which omit some values. Discard the
-                // extremes if any new value was omitted.
-                let omitted = |histogram: &HistogramSnapshot| {
-                    histogram.count().wrapping_sub(histogram.counts().count())
-                };
-                if omitted(&next) != omitted(last) {
-                    extremes = Extremes::default();
-                }
-                Some(next)
+                Some(float_histogram::histogram(definition, cells, counts, spare_rows))
+            }
+            Cells::Omitted(first) => {
+                let cells = cells(cutter, family, first);
+                Some(float_histogram::with_omitted(definition, cells, counts, spare_rows))
             }
             // Skip an HDR histogram whose counts are the ones that the row already has.
-            None => counts
+            Cells::None => counts
                 .filter(|counts| !counts.is_clone_of(last.counts()))
                 .map(|counts| HistogramSnapshot::from_all_counts(definition, counts.clone())),
         };
+        // The extremes come from the HDR buckets, so they are unknown if those omit a new value.
+        if row_cells != Cells::None
+            && next.as_ref().is_some_and(|next| omitted_count(next) != omitted_count(last))
+        {
+            extremes = Extremes::default();
+        }
 
         if family.bounds.last().is_some_and(|last| extremes.max > *last) {
             warn_if_beyond_default_bounds(definition);
@@ -219,9 +267,6 @@ fn read_changed(
             increases.push(index, next, last);
         }
         let histogram = next.map_or_else(|| last.clone(), |next| spare_rows.histogram(next));
-        // A float histogram has no version of its own. Use the number of cuts (consistent reads of
-        // all threads) so far.
-        let version = if first_cell.is_some() { cutter.cuts() } else { cutter.version(hdr_slot) };
         let time = exemplar_time(columns, index, now);
         let exemplars = cutter.exemplars(hdr_slot, time, |value| family.bucket_of(value));
         columns.set(index, HistogramRow { histogram, version, extremes, exemplars });
@@ -269,7 +314,7 @@ fn read_external(
         && columns.histograms[index].unit() == family.definition.unit
         && columns.cumulative[index].get().is_none_or(|counts| counts.len() == family.bounds.len());
     if !is_up_to_date {
-        let scaled = external.histogram.to_billionths(&family.definition);
+        let scaled = external.histogram.converted_for(&family.definition);
         let histogram = scaled.map_or_else(|| external.histogram.clone(), Arc::new);
         columns.set(index, row(histogram, external.version));
     }

@@ -152,7 +152,7 @@ fn adapter_refusal(snapshot: &Snapshot, last: &Snapshot) -> Option<String> {
              overflow=\"true\"; raise the `family_limit` setting or the adapter's own `limit`"
         }
         "conflict" => "drops the updates of a metric whose name has another type or definition",
-        _ => "drops values that their metric cannot hold, such as NaN or a negative duration",
+        _ => "drops values that their metric cannot hold, such as NaN",
     };
     let adapter = increased.label("facade")?;
     Some(format!("the `{adapter}` adapter {description}; see {ADAPTER_REFUSALS}"))

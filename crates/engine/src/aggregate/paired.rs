@@ -37,7 +37,7 @@ pub(super) fn row(
     };
     let integers = cutter.counts(slot).and_then(|counts| {
         HistogramSnapshot::new(definition.precision, Unit::None, counts.clone())
-            .to_billionths(definition)
+            .converted_for(definition)
     });
     if let Some(integers) = integers.filter(|integers| !integers.is_empty()) {
         let merged = histogram.merge(&integers);

@@ -227,7 +227,17 @@ impl SnapshotBuilder {
         if let Some(increases) = &mut increases {
             increases.reset(layout.histograms, &last_complete.columns().bucket_deltas);
         }
-        histograms::read(sources, cutter, &mut externals, moment.unix, columns, increases.as_mut());
+        let omitted = self.registry.inner.lock().omitted.prune_and_copy();
+        let now = moment.unix;
+        histograms::read(
+            sources,
+            cutter,
+            &mut externals,
+            &omitted,
+            now,
+            columns,
+            increases.as_mut(),
+        );
         columns.bucket_deltas = increases.unwrap_or_default();
 
         sources.read_slots(cutter, columns.cut_number, &mut columns.scalars);

@@ -40,6 +40,7 @@ mod late_gauges;
 pub(crate) mod layout;
 mod list;
 mod notes;
+pub(crate) mod omitted;
 pub(crate) mod registration;
 mod rejected;
 pub(crate) mod resume;
@@ -59,6 +60,7 @@ mod trial;
 mod unregister;
 mod waiting;
 pub(crate) mod watch;
+mod widen;
 
 pub use settings::RegistrySettings;
 

@@ -72,8 +72,9 @@ pub(crate) struct Tables {
     pub(crate) families: BTreeMap<String, MetricFamily>,
     /// The histograms that snapshots have with another definition, by name. For one whose series have
     /// a [pair of slots](tachometer_model::durations), the value is `None` until it has recorded a
-    /// duration. The others have [explicit bounds](as_exported).
+    /// duration. The others have [explicit bounds](as_exported), or were [widened](super::widen).
     pub(super) converted_histograms: SortedMap<String, Option<Arc<Definition>>>,
+    pub(crate) omitted: super::omitted::Omitted,
     /// The registrations of each scope.
     pub(super) scopes: Scopes,
     /// The registrations that have [ended](super::unregister) and are still exported, oldest first.

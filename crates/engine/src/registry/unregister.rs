@@ -206,6 +206,7 @@ impl RegistryInner {
         for start in (0..ended_count).step_by(CHUNK_LEN) {
             let mut merges = Vec::new();
             let mut quantiles = Vec::new();
+            let mut histograms = Vec::new();
             let mut tables = self.lock();
             for registration in tables.ended.range(start..ended_count.min(start + CHUNK_LEN)) {
                 let Some(family) = tables.families.get(&registration.definition.name) else {
@@ -237,11 +238,22 @@ impl RegistryInner {
                     } else {
                         let from = registration.source(index);
                         let to = exported.source();
+                        if let (&ValueSource::Histogram(from), &ValueSource::Histogram(to)) =
+                            (from.storage(), to.storage())
+                        {
+                            histograms.push((from, exported.registration.clone(), to));
+                        }
                         merges.push((from.storage().clone(), to.storage().clone(), width));
                     }
                 }
             }
 
+            for (from, owner, to) in &histograms {
+                if let Some((from, to)) = tables.omitted.merge(*from, owner, *to) {
+                    (0..from.len)
+                        .for_each(|cell| cutter.merge_scalar(from.slot + cell, to.slot + cell));
+                }
+            }
             for (from, to) in &quantiles {
                 tables.merge_quantile(from, to);
             }

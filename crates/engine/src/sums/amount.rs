@@ -2,7 +2,7 @@
 
 use crate::{Combine, Definition, HistogramSnapshot, Kind};
 use std::sync::Arc;
-use tachometer_model::definition::{add_scalars, is_counter};
+use tachometer_model::definition::{DefinitionExt as _, add_scalars, is_counter};
 use tachometer_model::external::Baseline;
 use tachometer_model::snapshot::Columns;
 use tachometer_model::snapshot::histogram::HistogramExt as _;
@@ -12,9 +12,15 @@ const MAX_ROUNDING_ERROR: f64 = 1e-12;
 
 /// Whether values of the metric `first` can be added to those of `second`.
 pub(super) fn can_add(first: &Definition, second: &Definition) -> bool {
-    (first.kind, first.precision) == (second.kind, second.precision)
-        && (first.kind == Kind::Histogram || first.unit == second.unit)
-        && (first.kind != Kind::FloatHistogram || first.buckets == second.buckets)
+    first.precision == second.precision
+        && match (first.kind, second.kind) {
+            (Kind::Histogram, Kind::Histogram) => true,
+            // A histogram becomes a float histogram at its first value that is not a `u64`.
+            (Kind::Histogram | Kind::FloatHistogram, Kind::FloatHistogram) => {
+                first.unit == second.unit && first.bounds() == second.bounds()
+            }
+            _ => (first.kind, first.unit) == (second.kind, second.unit),
+        }
 }
 
 /// Adds `part` to `sum`, after converting both to the unit of `definition`. Their units can differ,
@@ -24,12 +30,12 @@ pub(super) fn merge(
     part: &HistogramSnapshot,
     definition: &Definition,
 ) {
-    if let Some(converted) = sum.to_billionths(definition) {
+    if let Some(converted) = sum.converted_for(definition) {
         *sum = converted;
     }
     // This fails only if the name was registered again as another metric, to which the old values
     // do not belong.
-    let _ = sum.merge(part.to_billionths(definition).as_ref().unwrap_or(part));
+    let _ = sum.merge(part.converted_for(definition).as_ref().unwrap_or(part));
 }
 
 /// Combines two values of a counter or gauge of `kind`, given as their bits. Counters are always
@@ -184,7 +190,7 @@ impl Amount {
                 *self = Amount::Float(*count as f64 / from.unit.divisor() as f64);
             }
             Amount::Histogram(histogram) => {
-                if let Some(converted) = histogram.to_billionths(to) {
+                if let Some(converted) = histogram.converted_for(to) {
                     *histogram = Arc::new(converted);
                 }
             }

@@ -103,8 +103,8 @@ impl HistogramSnapshot {
     ///
     /// # Errors
     /// Returns an error if the precisions or the units differ, as for [`HistogramSnapshot::merge`].
-    /// A histogram may switch to a finer unit when it records its first duration, and that
-    /// difference is not an error.
+    /// A histogram may switch to a finer unit when it records its first duration, or to a float
+    /// histogram when an adapter records its first negative value. Neither is an error.
     pub fn since(&self, earlier: &HistogramSnapshot) -> Result<HistogramSnapshot, Error> {
         if let Some((now, then)) = self.explicit_pair(earlier) {
             self.check_compatible(earlier)?;
@@ -113,6 +113,12 @@ impl HistogramSnapshot {
             let counts = added_hdr.unwrap_or_else(|| Counts::new(self.precision.shape())).into();
             return Ok(HistogramSnapshot { counts, explicit: Explicit::Stored(added), ..*self });
         }
+        if self.has_explicit()
+            && self.counts.count() >= earlier.counts.count()
+            && let Some(widened) = earlier.converted_like(self).filter(Self::has_explicit)
+        {
+            return self.since(&widened);
+        }
         if self.has_explicit() || earlier.has_explicit() {
             // Different bounds mean that the series was replaced.
             return self.check_compatible(earlier).map(|()| self.clone());
@@ -120,7 +126,7 @@ impl HistogramSnapshot {
 
         // If the series recorded its first duration between the snapshots, it switched to a finer
         // unit. Convert `earlier` to that unit before subtracting.
-        let converted = earlier.to_billionths_of(self);
+        let converted = earlier.converted_like(self);
         let (added, earlier) = if let Some(converted) = &converted
             && converted.precision == self.precision
             && let Some(added) = self.counts.since(&converted.counts)

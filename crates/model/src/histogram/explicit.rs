@@ -32,7 +32,7 @@ impl Explicit {
 pub struct ExplicitBuckets {
     /// Borrowed from the metric's definition, or owned if the bounds were decoded from input or
     /// result from a merge.
-    bounds: Cow<'static, [f64]>,
+    pub(super) bounds: Cow<'static, [f64]>,
     pub(super) cumulative: Arc<[u64]>,
     count: u64,
     sum: f64,
@@ -60,13 +60,18 @@ impl ExplicitBuckets {
     }
 
     /// Computes the buckets from `counts` of `unit`, whose splits are those of `bounds`.
-    pub(super) fn derive(bounds: &'static [f64], counts: &SharedCounts, unit: Unit) -> Self {
-        let recorded = counts.parts().0.splits().map_or(&[][..], Splits::bounds);
-        let at_bounds = counts.cumulative(recorded).zip(bounds);
+    pub(super) fn derive(bounds: Cow<'static, [f64]>, counts: &SharedCounts, unit: Unit) -> Self {
+        let recorded: Cow<'_, [u64]> = match counts.parts().0.splits().map(Splits::bounds) {
+            Some(recorded) if recorded.len() == bounds.len() => recorded.into(),
+            // The counts are empty, or come from elsewhere.
+            _ => bounds.iter().map(|bound| to_recorded_unit(*bound, unit)).collect(),
+        };
+        let at_bounds = counts.cumulative(&recorded).zip(bounds.iter());
         // A negative bound is recorded as zero, but does not include that value.
         let cumulative = at_bounds.map(|(count, bound)| if *bound < 0.0 { 0 } else { count });
+        let cumulative = cumulative.collect();
         let sum = counts.sum() as f64 / unit.divisor() as f64;
-        ExplicitBuckets::new(bounds.into(), cumulative.collect(), counts.count(), sum)
+        ExplicitBuckets::new(bounds, cumulative, counts.count(), sum)
     }
 
     /// Returns the inclusive upper bounds in ascending order, without `+Inf`.

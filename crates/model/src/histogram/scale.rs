@@ -8,9 +8,8 @@ use tachometer_kernel::histogram::{Counts, Extremes, Octave, Splits};
 
 impl HistogramSnapshot {
     /// Multiplies all values by a billion, and gives the result `unit`. Returns `None` unless
-    /// `unit` is a billionth of the histogram's unit, and for a float histogram. This implements
-    /// [`HistogramExt::to_billionths`](super::HistogramExt::to_billionths). `splits` returns those of
-    /// the result.
+    /// `unit` is a billionth of the histogram's unit, and for a float histogram. `splits` returns those
+    /// of the result.
     pub(super) fn scaled_to(
         &self,
         unit: Unit,

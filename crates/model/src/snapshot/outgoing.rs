@@ -88,13 +88,16 @@ impl StoredValue {
 }
 
 impl FinalValue {
-    /// Converts a histogram to the unit of `definition`, or returns `None` if no conversion
-    /// applies. A histogram's unit can change when it first records a `Duration`, which may have
-    /// happened after this series was removed.
+    /// Converts a histogram to the unit and kind of `definition`, or returns `None` if no conversion
+    /// applies. The metric may have changed them after this series was removed.
     fn rescaled(&self, definition: &Arc<Definition>, bounds: &[u64]) -> Option<FinalValue> {
         let StoredValue::Histogram(row) = &self.value else { return None };
-        let histogram = Arc::new(row.histogram.to_billionths(definition)?);
-        let converted = Definition { unit: definition.unit, ..(*self.definition).clone() };
+        let histogram = Arc::new(row.histogram.converted_for(definition)?);
+        let mut converted = Definition { unit: definition.unit, ..(*self.definition).clone() };
+        if definition.kind == Kind::FloatHistogram {
+            converted.buckets = crate::Buckets::Fixed(converted.bounds());
+            converted.kind = Kind::FloatHistogram;
+        }
         if converted != **definition {
             return None;
         }

@@ -8,5 +8,6 @@ pub(crate) mod bounds;
 pub(crate) mod cells;
 pub(crate) mod counter;
 pub(crate) mod handles;
+pub(crate) mod omitted;
 mod register;
 pub(crate) mod series;

@@ -253,11 +253,12 @@ impl Matching {
     }
 }
 
-/// Whether values of the two definitions can be subtracted from each other. The units of histograms
-/// may differ, because a histogram's unit can change when it records its first duration.
+/// Whether values of the two definitions can be subtracted from each other. A histogram can change
+/// to a finer unit, or to a float histogram.
 #[inline]
 fn is_same_type(left: &Definition, right: &Definition) -> bool {
-    left.kind == right.kind && (left.unit == right.unit || is_histogram(left.kind))
+    (left.kind, left.unit) == (right.kind, right.unit)
+        || is_histogram(left.kind) && is_histogram(right.kind)
 }
 
 /// The series of `layout` that has the name, labels, type and identity of `series`.

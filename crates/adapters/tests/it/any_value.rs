@@ -1,0 +1,164 @@
+//! The histograms of the adapters count every finite value, in every reader, while they change from
+//! histograms of integers to float histograms.
+
+use opentelemetry::metrics::MeterProvider as _;
+use std::time::Duration;
+use tachometer::facade::{metrics::Recorder, opentelemetry::MeterProvider};
+use tachometer::{
+    Encoder as _, Kind, ManualClock, OtlpEncoder, Registry, Snapshot, StatsdEncoder, Temporality,
+    TextEncoder,
+};
+use tachometer_engine::columns::{Filter, LabelSums, SumOver};
+use tachometer_engine::runtime::EngineExt as _;
+use test_support::random::Random;
+use test_support::text_format::{parse, value};
+use test_support::{manual_engine, manual_engine_with_clock, render_text};
+
+/// Values that are not a `u64` of one unit or another. The sums of those in one list are exact.
+const UNUSUAL: [&[f64]; 3] = [&[-0.5, -1e6, -3.0], &[25e9, 1e11, 2e12], &[0.25, 1_000.5, 5.125]];
+
+/// Returns the name of an exported histogram, and a function that records in it.
+fn histogram(registry: &Registry, number: u64) -> (&'static str, Box<dyn Fn(f64)>) {
+    let meter = MeterProvider::new(registry).unwrap().meter("test");
+    let recorder = Recorder::new(registry).unwrap();
+    let of_metrics = |name: &'static str, unit: Option<metrics::Unit>| -> Box<dyn Fn(f64)> {
+        let handle = metrics::with_local_recorder(&recorder, || {
+            if let Some(unit) = unit {
+                metrics::describe_histogram!(name, unit, "Values.");
+            }
+            metrics::histogram!(name, "part" => "a")
+        });
+        Box::new(move |value| handle.record(value))
+    };
+    let part = [opentelemetry::KeyValue::new("part", "a")];
+    match number % 6 {
+        0 => ("plain", of_metrics("plain", None)),
+        1 => ("offset_seconds", of_metrics("offset_seconds", None)),
+        2 => ("cores", of_metrics("cores", Some(metrics::Unit::Count))),
+        3 => ("size_bytes", of_metrics("size_bytes", None)),
+        4 => {
+            let instrument = meter.f64_histogram("price").build();
+            ("price", Box::new(move |value| instrument.record(value, &part)))
+        }
+        _ => {
+            let instrument = meter.f64_histogram("wait").with_unit("ms").build();
+            ("wait_seconds", Box::new(move |value| instrument.record(value * 1e3, &part)))
+        }
+    }
+}
+
+/// Compares the count, the sum and each bucket of the text format with `values`.
+fn check_page(snapshot: &Snapshot, name: &str, values: &[f64], case: &str) {
+    let page = String::from_utf8(TextEncoder::new().to_vec(snapshot)).unwrap();
+    let mut checked = 0;
+    for ((sample, labels), text) in parse(&page) {
+        let expected = match sample.strip_prefix(name) {
+            Some("_count") => values.len() as f64,
+            Some("_sum") => values.iter().sum(),
+            Some("_bucket") => {
+                let (_, bound) = labels.iter().find(|(name, _)| name == "le").unwrap();
+                let bound: f64 = bound.parse().unwrap();
+                values.iter().filter(|value| **value <= bound).count() as f64
+            }
+            _ => continue,
+        };
+        let error = (text.parse::<f64>().unwrap() - expected).abs();
+        assert!(
+            error <= 1e-15 * expected.abs(),
+            "{sample}{labels:?} is {text}, not {expected}: {case}"
+        );
+        checked += 1;
+    }
+    assert!(checked > 10, "{case}");
+}
+
+#[test]
+fn every_finite_value_is_counted_once_by_every_reader() {
+    for seed in 0..72 {
+        let (registry, mut random) = (Registry::new(), Random::new(seed));
+        let (name, record) = histogram(&registry, seed);
+        let engine = manual_engine(&registry);
+        let mut filter = Filter::new();
+        filter.drop_label("part", ["*"], None).unwrap();
+        let sums = LabelSums::with_filter(&engine.handle(), &SumOver::new(), filter).unwrap();
+        let mut otlp = OtlpEncoder::json().temporality(Temporality::Delta);
+        let mut statsd = StatsdEncoder::new();
+        let (mut values, mut last) = (Vec::new(), engine.refresh());
+        for step in 0..8 {
+            let before = values.len();
+            for _ in 0..random.below(4) + u64::from(step == 0) {
+                let unusual = UNUSUAL[seed as usize / 6 % UNUSUAL.len()];
+                let value = match step >= seed % 5 && random.below(2) == 0 {
+                    true => unusual[random.below(3) as usize],
+                    false => random.below(12) as f64,
+                };
+                record(value);
+                values.push(value);
+            }
+            let case = format!("seed {seed}, {values:?}");
+            let (now, added) = (engine.refresh(), (values.len() - before) as u64);
+            check_page(&now, name, &values, &case);
+            check_page(&sums.combine(&now), name, &values, &case);
+            assert_eq!(now.since(&last).histogram(name).unwrap().count(), added, "{case}");
+
+            let json = String::from_utf8(otlp.to_vec(&now)).unwrap();
+            let counts = json.split("\"count\":").skip(1).map(|rest| {
+                let digits = rest.trim_start_matches('"').split(['"', ',']).next();
+                digits.unwrap().parse::<u64>().unwrap()
+            });
+            assert_eq!(counts.sum::<u64>(), added, "{json}: {case}");
+            otlp.commit();
+
+            let lines = String::from_utf8(statsd.to_vec(&now)).unwrap();
+            if let Some(count) = lines.lines().find(|it| it.starts_with(&format!("{name}_count"))) {
+                assert!(count.contains(&format!(":{added}|")), "{count}: {case}");
+            }
+            statsd.acknowledge(&now);
+            last = now;
+        }
+    }
+}
+
+#[test]
+fn a_histogram_keeps_its_kind_and_its_quantiles_until_a_value_does_not_fit() {
+    let registry = Registry::new();
+    let (name, record) = histogram(&registry, 1);
+    let engine = manual_engine(&registry);
+    let kind = |now: &Snapshot| now.select(name, &[]).next().unwrap().definition.kind;
+    record(0.123);
+    assert_eq!(kind(&engine.refresh()), Kind::Histogram);
+    record(-1.0);
+    let widened = engine.refresh();
+    assert_eq!(kind(&widened), Kind::FloatHistogram);
+    assert_eq!(widened.histogram(name).unwrap().min(), None);
+    record(0.123);
+    let recent = engine.refresh().since(&widened).histogram(name).unwrap();
+    assert!((123_000_000..124_000_000).contains(&recent.quantile(0.5).unwrap()));
+}
+
+#[test]
+fn negative_values_keep_a_series_alive_and_survive_its_removal() {
+    let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
+    let recorder = Recorder::new(&registry).unwrap().idle_timeout(Duration::from_secs(5));
+    let engine = manual_engine_with_clock(&registry, &clock);
+    let offset = metrics::with_local_recorder(&recorder, || metrics::histogram!("offset"));
+    let totals = || {
+        let samples = parse(&render_text(&engine));
+        ["offset_count", "offset_sum"].map(|name| value(&samples, name, &[]).map(str::to_owned))
+    };
+    for count in 1..=10 {
+        offset.record(-1.0);
+        clock.advance(Duration::from_secs(3));
+        assert_eq!(totals(), [count, -count].map(|total| Some(total.to_string())));
+    }
+    // One snapshot has the sum of the series that have ended since the last.
+    for _ in 0..2 {
+        registry.unregister_series("offset", &[]);
+        offset.record(-2.0);
+    }
+    registry.unregister_series("offset", &[]);
+    assert_eq!(totals(), ["12", "-14"].map(|total| Some(total.to_owned())));
+    assert_eq!(totals(), [None, None]);
+    offset.record(3.0);
+    assert_eq!(totals(), ["1", "3"].map(|total| Some(total.to_owned())));
+}
