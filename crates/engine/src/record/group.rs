@@ -2,7 +2,7 @@
 
 use super::counter::{CounterRef, add_slowly};
 use super::histogram::{HistogramRef, record_slowly};
-use super::integer::{Integer, signed_count, whole_count};
+use super::integer::{Integer, signed_count, whole_count, whole_value};
 use super::updown::UpDownCounterRef;
 use tachometer_kernel::record;
 
@@ -105,14 +105,20 @@ impl Group {
 
     /// Records `value` in a histogram.
     #[inline(always)]
-    pub fn record<'a>(&self, histogram: impl Into<HistogramRef<'a>>, value: u64) {
+    pub fn record<'a>(&self, histogram: impl Into<HistogramRef<'a>>, value: impl Integer) {
         self.record_n(histogram, value, 1);
     }
 
     /// Records `value` `n` times in a histogram. Use this to record a sampled value with its
     /// weight.
     #[inline(always)]
-    pub fn record_n<'a>(&self, histogram: impl Into<HistogramRef<'a>>, value: u64, n: u64) {
+    pub fn record_n<'a>(
+        &self,
+        histogram: impl Into<HistogramRef<'a>>,
+        value: impl Integer,
+        n: u64,
+    ) {
+        let Some(value) = whole_value(value) else { return };
         let slot = histogram.into().slot;
         if !self.inner.try_record(slot, value, n) {
             record_slowly(slot, value, n);

@@ -44,6 +44,20 @@ pub(crate) fn whole_count(n: impl Integer) -> Option<u64> {
     u64::try_from(n).inspect_err(|_| warn(n)).ok()
 }
 
+/// Converts what is recorded in a histogram. Returns `None` if it is out of range.
+#[inline(always)]
+pub(crate) fn whole_value(value: impl Integer) -> Option<u64> {
+    #[cold]
+    fn warn(value: i128) {
+        static WARNED: AtomicBool = AtomicBool::new(false);
+        let advice = "use an `IntHistogram` for values that can be negative";
+        let message = format_args!("a histogram ignored {value}, which is not a `u64`; {advice}");
+        warn_once(&WARNED, message);
+    }
+    let value = value.to_i128();
+    u64::try_from(value).inspect_err(|_| warn(value)).ok()
+}
+
 /// Converts what is added to an up-down counter to its two's complement, so that the sum over all
 /// threads wraps to the right value. Returns `None` if it is out of range.
 #[inline(always)]

@@ -16,7 +16,7 @@ pub(crate) mod prelude {
     pub(crate) use crate::record::float::cells::Observation;
     pub(crate) use crate::record::float::counter::warn_invalid;
     pub(crate) use crate::record::guard::GaugeGuard;
-    pub(crate) use crate::record::integer::{Integer, signed_count, whole_count};
+    pub(crate) use crate::record::integer::{Integer, signed_count, whole_count, whole_value};
     pub(crate) use crate::record::sampled::SampledTimer;
     pub(crate) use crate::record::target::{IfMissing, Record, Storage, Target};
     pub(crate) use crate::record::timed_future::TimedFuture;
@@ -310,18 +310,24 @@ macro_rules! duration_methods {
 
 macro_rules! histogram_methods {
     ([$($by:tt)?] $($timers:tt)*) => {
-        /// Records `value`, in the histogram's recorded unit.
+        /// Records `value`, in the histogram's recorded unit. It can be an integer of any primitive
+        /// type, such as a length.
+        ///
+        /// A number that is negative or exceeds `u64::MAX` is ignored, and the first one in the
+        /// process logs a warning. An [`IntHistogram`](crate::IntHistogram) takes negative numbers.
         #[inline(always)]
         #[doc(alias = "observe")]
-        pub fn record($($by)? self, value: u64) {
+        pub fn record($($by)? self, value: impl Integer) {
             self.record_n(value, 1);
         }
 
         /// Records `value` `n` times.
         #[inline(always)]
         #[doc(alias = "record_many")]
-        pub fn record_n($($by)? self, value: u64, n: u64) {
-            self.target().update(move |slot| Update::Record { slot, value, n });
+        pub fn record_n($($by)? self, value: impl Integer, n: u64) {
+            if let Some(value) = whole_value(value) {
+                self.target().update(move |slot| Update::Record { slot, value, n });
+            }
         }
 
         /// Records each of `values` once. This is faster than calling [`record`](Self::record) for
@@ -344,7 +350,8 @@ macro_rules! histogram_methods {
         /// the value is still recorded, but the exemplar is dropped and counted in
         /// `tachometer_dropped_exemplars_total`.
         #[inline]
-        pub fn record_with_exemplar($($by)? self, value: u64, trace_id: [u8; 16], span_id: [u8; 8]) {
+        pub fn record_with_exemplar($($by)? self, value: impl Integer, trace_id: [u8; 16], span_id: [u8; 8]) {
+            let Some(value) = whole_value(value) else { return };
             let traced = TracedValue::new(value, trace_id, span_id);
             self.target().update(move |slot| Update::Traced { slot, traced });
         }

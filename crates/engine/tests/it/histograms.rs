@@ -23,7 +23,7 @@ fn a_zero_count_records_nothing() {
     let engine = manual_engine(&registry);
     let histogram = registry.histogram("values", "Values.").unwrap();
     histogram.record_n(5, 0);
-    histogram.record_n(1 << 40, 0);
+    histogram.record_n(1_u64 << 40, 0);
     let now = engine.refresh();
     assert!(now.histogram("values").unwrap().is_empty());
     assert_eq!(now.select("values", &[]).next().unwrap().generation_extremes(), None);

@@ -279,7 +279,7 @@ fn sums_beyond_64_bits_stay_exact_across_engines() {
     let histogram = registry.histogram("values", "Values.").unwrap();
     // Use the largest value of a bucket. It is furthest from the bucket's lower bound, so a sum
     // that was derived from the bucket counts alone would be far off.
-    let value = (1 << 60) + (1 << 53) - 1;
+    let value = (1_u64 << 60) + (1 << 53) - 1;
     let mut count = 0;
     for _ in 0..3 {
         let engine = manual_engine(&registry);

@@ -53,7 +53,7 @@ fn prometheus_stores_values_and_exemplars() {
     requests.add(42);
     commits.add(7);
     role.set(Role::Leader);
-    let values = [500, 3_000, 70_000, 1_000_000, 250_000_000, 20_000_000_000];
+    let values = [500_u64, 3_000, 70_000, 1_000_000, 250_000_000, 20_000_000_000];
     for (at, value) in values.into_iter().enumerate() {
         let trace = u128::from(value) << 64 | at as u128;
         latency.record_with_exemplar(value, trace.to_be_bytes(), (value + 1).to_be_bytes());

@@ -50,7 +50,7 @@ fn registry() -> Registry {
     {
         many.record_n(1_000 + 9 * at as u64, n);
         many.record_n(5 + at as u64, n >> 3);
-        many.record_n(1 << 40 << at, n >> 5);
+        many.record_n(1_u64 << 40 << at, n >> 5);
     }
     registry.metric("unused", "Nothing in it.").buckets(Buckets::Fixed(&[])).histogram().unwrap();
     registry

@@ -140,7 +140,7 @@ fn a_label_is_dropped_from_every_kind_of_metric() {
         metric("queue").gauge().unwrap().set(f64::from(value) / 4.0);
         metric("ratio").float_histogram(&[1.0]).unwrap().record(f64::from(value));
         metric("role").state_set::<Role>().unwrap().set(Role::Leader);
-        metric("size").histogram().unwrap().record(value.into());
+        metric("size").histogram().unwrap().record(value);
         let summary = scope.summary("wait", "Help.", SummarySettings::new()).unwrap();
         summary.record(value.into());
         (scope, summary)

@@ -43,7 +43,7 @@ fn peaks_follow_their_metric() {
     let engine = engine(&registry).peaks(Peaks::new().histograms(["size"])).start().unwrap();
     let _queues = [("a", 1_u32), ("b", 9)].map(|(peer, value)| {
         let scope = registry.scope([("peer", peer)]).unwrap();
-        scope.histogram("size", "Sizes.").unwrap().record(value.into());
+        scope.histogram("size", "Sizes.").unwrap().record(value);
         scope.histogram("batch", "Batches.").unwrap();
         scope.gauge("batch_max", "The configured limit.").unwrap().set(64.0);
         let queue = scope.metric("queue", "Jobs.").peak_gauge().unwrap();

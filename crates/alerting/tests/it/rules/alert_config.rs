@@ -258,7 +258,7 @@ fn raft_alerts_fire_on_their_faults() {
         raft.commit_latency.record_n(5_000_000 * slowdown, 100);
         raft.rpc_duration.at(Rpc::AppendEntries).record_n(10_000_000 * slowdown, 100);
         // Slow snapshot transfers must not fire an alert.
-        raft.rpc_duration.at(Rpc::InstallSnapshot).record_n(5_000_000_000, 1);
+        raft.rpc_duration.at(Rpc::InstallSnapshot).record_n(5_000_000_000_u64, 1);
         let requests = peer.requests(Rpc::AppendEntries);
         requests.ok.add(100);
         if is_faulty {

@@ -22,7 +22,7 @@ fn apply_operation(registry: &Registry, operation: u8, group: u8, host: u8) {
     };
     match operation {
         0 => scope.counter("a_total", "Counted.").unwrap().add(1 + u64::from(group)),
-        1 => scope.histogram("size", "Sizes.").unwrap().record(group.into()),
+        1 => scope.histogram("size", "Sizes.").unwrap().record(group),
         2 => scope.state_set("role", "Role.").unwrap().set(Role::Follower),
         3 => drop(scope.metric("level", "Level.").enum_family::<Gauge, Role>().unwrap()),
         4 => sent().at(["x"]).inc(),
