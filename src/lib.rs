@@ -71,7 +71,7 @@
 //!
 //! | Purpose | Feature | Items |
 //! |---|---|---|
-//! | Structs of metrics | `derive` | `Metrics`, `global!`, `Global`, `#[derive(Labels)]`, `SummaryFamily` |
+//! | Structs of metrics | `derive` | `Metrics`, `global!`, `Global`, `#[derive(Labels)]` |
 //! | Starting with options | `start`, `config` | `MonitorBuilder`, `start_from_file`, `StartError`, `config` |
 //! | Serving HTTP | `http` | `Listener`, `ListenerBuilder`, `serve` |
 //! | History and PromQL | `history`, `promql` | `History`, `history`, `query` |
@@ -280,7 +280,7 @@ pub use tachometer_engine::{
 };
 #[cfg(feature = "derive")]
 #[doc(inline)]
-pub use tachometer_engine::{Global, Metrics, SummaryFamily, global};
+pub use tachometer_engine::{Global, Metrics, global};
 #[doc(inline)]
 pub use tachometer_export::{
     ClientLibrary, CsvEncoder, Datagrams, Encoder, GraphiteEncoder, InfluxEncoder,

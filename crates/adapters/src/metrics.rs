@@ -56,8 +56,7 @@
 //! # Unregistering
 //!
 //! After a series is [unregistered](Registry::unregister_series), the next update registers it
-//! again, from zero. That also holds for a handle that the application has kept, unless it is a
-//! summary's.
+//! again, from zero. That also holds for a handle that the application has kept.
 //!
 //! # Exemplars
 //!
@@ -92,7 +91,6 @@ mod descriptions;
 mod handle;
 mod key;
 mod stripes;
-mod summaries;
 mod thread_cache;
 mod versions;
 
@@ -108,10 +106,11 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use stripes::{Stripe, Stripes};
-use summaries::CompatSummaries;
 use tachometer_engine::adapter::{Sweep, SweepContext, add_sweeper};
 use tachometer_engine::diagnostics::{Level, log_message};
-use tachometer_engine::{Counter, Error, FloatHistogram, Gauge, Histogram, Kind, Registry};
+use tachometer_engine::{
+    Counter, Error, FloatHistogram, Gauge, Histogram, Kind, Registry, Summary,
+};
 use tachometer_support::sync::ForkLock;
 use thread_cache::ThreadCached;
 
@@ -142,9 +141,10 @@ struct SeriesStore {
     histograms: HandleStore<Histogram>,
     /// The histograms for which `compat` configures buckets.
     float_histograms: HandleStore<FloatHistogram>,
-    /// Set by [`Recorder::prometheus_compat`]. `histogram!` then records into these summaries or
-    /// into `float_histograms`, and `histograms` is unused.
-    compat: OnceLock<CompatSummaries>,
+    /// The other histograms of `compat`.
+    summaries: HandleStore<Summary>,
+    /// Set by [`Recorder::prometheus_compat`]. `histograms` is then unused.
+    compat: OnceLock<PrometheusCompat>,
 }
 
 /// The handles of one type of metric.
@@ -189,6 +189,7 @@ impl Recorder {
             gauges: HandleStore::new(),
             histograms: HandleStore::new(),
             float_histograms: HandleStore::new(),
+            summaries: HandleStore::new(),
             compat: OnceLock::new(),
         });
         let sweeper: Arc<dyn Sweep> = series.clone();
@@ -214,7 +215,7 @@ impl Recorder {
         settings.check()?;
         let SeriesStore { registrar, counters, gauges, histograms, compat, .. } = &*self.series;
         let is_used = counters.cache.len() + gauges.cache.len() + histograms.cache.len() > 0;
-        if is_used || compat.set(CompatSummaries::new(settings)).is_err() {
+        if is_used || compat.set(settings).is_err() {
             let reason = "set it once, before the first metric is recorded".to_owned();
             return Err(Error::InvalidSetting { setting: "prometheus_compat", reason });
         }
@@ -343,7 +344,11 @@ impl SeriesStore {
         key: &impl Key,
     ) -> Option<(Arc<Stripe<M>>, bool)> {
         let bounds = match M::KIND {
-            Kind::FloatHistogram => Some(self.compat.get()?.bounds(&self.registrar, key.name())?),
+            Kind::FloatHistogram | Kind::Summary => {
+                let registry = self.registrar.registry.upgrade()?;
+                let name = self.registrar.normalized_name(key.name());
+                Some(self.compat.get()?.buckets_of(M::KIND, &registry, &name)?)
+            }
             _ => None,
         };
         let mut by_series = store.by_series.lock();
@@ -471,12 +476,10 @@ impl Sweep for SeriesStore {
         if is_due || timeout.is_some() {
             let has_leftovers = self.counters.sweep(timeout, context)
                 | self.histograms.sweep(timeout, context)
-                | self.float_histograms.sweep(timeout, context);
+                | self.float_histograms.sweep(timeout, context)
+                | self.summaries.sweep(timeout, context);
             is_due_again |= has_leftovers && timeout.is_none();
         }
         self.needs_sweep.fetch_or(is_due_again, Ordering::Relaxed);
-        if let Some(compat) = self.compat.get().filter(|_| timeout.is_some()) {
-            compat.sweep();
-        }
     }
 }

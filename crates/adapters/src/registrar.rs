@@ -32,7 +32,7 @@ use tachometer_engine::naming::check_buckets;
 use tachometer_engine::runtime::is_registered;
 use tachometer_engine::{
     Buckets, Counter, Definition, Error, FloatCounter, FloatHistogram, Gauge, Histogram, Kind,
-    Precision, Registry, Unit, UpDownCounter, WeakRegistry,
+    Precision, Registry, Summary, Unit, UpDownCounter, WeakRegistry,
 };
 use tachometer_support::input::text::truncate;
 use tachometer_support::sync::ForkLock;
@@ -61,6 +61,15 @@ macro_rules! impl_native_metric {
 impl_native_metric! {
     Counter into_handle, UpDownCounter into_handle, Gauge into_handle, Histogram into_handle,
     FloatCounter into_float_counter, FloatHistogram into_float_histogram,
+}
+
+impl NativeMetric for Summary {
+    const KIND: Kind = Kind::Summary;
+
+    /// Only a lease records in the summaries of an adapter.
+    fn from_slot(_: SlotGuard) -> Option<Self> {
+        None
+    }
 }
 
 /// Registers the series of one adapter, given their names and labels in the other library.
@@ -124,7 +133,7 @@ type LabelSlice = [(String, String)];
 
 /// How many cache entries a series may take on average. One series can have several entries, which
 /// differ in label order or in labels with empty values.
-pub(crate) const CACHE_ENTRIES_PER_SERIES: usize = 8;
+const CACHE_ENTRIES_PER_SERIES: usize = 8;
 
 /// How a metric is registered in the engine.
 #[derive(Clone, Debug)]
@@ -255,11 +264,6 @@ impl Registrar {
         self.table.lock().bounds.insert(self.normalized_name(name), scaled);
     }
 
-    /// Returns the help text of a metric, or the metric's name if it has no help text.
-    pub(crate) fn help(&self, kind: Kind, name: &str) -> String {
-        self.table.lock().description(kind, name, &self.normalized_name(name)).help
-    }
-
     /// Whether [`Registrar::describe`] was called for a metric.
     pub(crate) fn is_described(&self, kind: Kind, name: &str) -> bool {
         self.table.lock().descriptions.contains_key(&(kind, self.normalized_name(name)))
@@ -279,13 +283,13 @@ impl Registrar {
     }
 
     /// Like `find_or_register`, but returns only the series' slot (its storage in the engine),
-    /// without a typed handle. `bounds` is set only for a float histogram.
+    /// without a typed handle. `bounds` is set only for a float histogram or a summary.
     pub(crate) fn find_or_register_slot<'a>(
         &self,
         kind: Kind,
         name: &str,
         labels: impl Iterator<Item = (&'a str, &'a str)>,
-        bounds: Option<&[f64]>,
+        bounds: Option<Buckets>,
     ) -> Option<ResolvedSeries<()>> {
         let registry = self.registry.upgrade()?;
         let key = self.normalized_name(name);
@@ -300,7 +304,7 @@ impl Registrar {
         let unit = if kind == Kind::Histogram { info.conversion.unit } else { Unit::None };
         let labels = if is_overflow { overflow_labels() } else { labels };
         let scope = scope_without_overridden(&registry, &labels);
-        let buckets = bounds.map_or(info.buckets, Buckets::computed);
+        let buckets = bounds.unwrap_or(info.buckets);
         let builder = scope.metric(&info.exported_name, &info.help).unit(unit).buckets(buckets);
         let builder =
             labels.iter().fold(builder, |builder, (key, value)| builder.label(key, value));
@@ -402,7 +406,8 @@ impl Table {
     /// those of `find_or_derive`.
     fn derive_info(&self, kind: Kind, raw_name: &str, key: &str) -> MetricInfo {
         // All kinds of histogram are described as `Kind::Histogram`.
-        let described_kind = if is_histogram(kind) { Kind::Histogram } else { kind };
+        let is_distribution = is_histogram(kind) || kind == Kind::Summary;
+        let described_kind = if is_distribution { Kind::Histogram } else { kind };
         let Description { help, conversion } = self.description(described_kind, raw_name, key);
         let conversion =
             conversion.unwrap_or_else(|| Conversion::from_name(raw_name, Conversion::BILLIONTHS));
@@ -457,7 +462,7 @@ impl Table {
 
 /// The labels of the overflow series, which receives the updates for all label sets beyond a
 /// metric's limit.
-pub(crate) fn overflow_labels() -> Labels {
+fn overflow_labels() -> Labels {
     vec![("overflow".to_owned(), "true".to_owned())]
 }
 

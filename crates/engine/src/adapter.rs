@@ -5,7 +5,6 @@
 //!   lease can be revoked, so that a [`Sweep`] can reclaim the slot once the series is
 //!   [idle](IdleState).
 //! - A [`Watch`] reports that a series was unregistered.
-//! - [`Summaries`] records summaries.
 //! - [`current_trace`] returns the IDs for an exemplar.
 //! - [`giving_way`] registers the metrics of a probe or collector, whose names the application may use.
 //! - [`attached`] keeps an adapter's state in a registry, so that installing the adapter twice
@@ -38,8 +37,6 @@ pub use crate::registry::idle::{ExpiryAction, IdleState, Sweep, SweepContext};
 pub use crate::registry::start_times::had_snapshot;
 pub use crate::registry::watch::Watch;
 pub use crate::registry::{SlotGuard, declare_bundle, scope_without_overridden};
-pub use crate::summary::family::Summaries;
-pub use crate::summary::has_expired;
 pub use crate::time::timer_clock::{TimerInstant, wall_time};
 pub use tachometer_kernel::cohorts::Cohorts;
 pub use tachometer_kernel::locks::forks;
@@ -49,3 +46,4 @@ pub use tachometer_kernel::running::RunningClock;
 pub use tachometer_kernel::slowest::Table as SlowestTable;
 pub use tachometer_kernel::sync::barrier::light_in_any_mode as light_barrier;
 pub use tachometer_kernel::{prefetch, probe, refs};
+pub use tachometer_model::summary::{like_exporter, summary_buckets};

@@ -50,10 +50,8 @@ mod registry;
 pub mod resources;
 pub mod runtime;
 mod setters;
-mod sketch;
 #[cfg(feature = "standalone")]
 pub mod standalone;
-mod summary;
 #[cfg(feature = "sums")]
 mod sums;
 mod time;
@@ -92,13 +90,11 @@ pub use crate::record::sampled::SampledTimer;
 pub use crate::record::sampler::Sampler;
 pub use crate::record::stages::{StageTimer, Stages};
 pub use crate::record::state_set::StateSet;
+pub use crate::record::summary::Summary;
 pub use crate::record::timer::{OwnedTimer, Stopwatch};
 pub use crate::record::timing::Timing;
 pub use crate::record::updown::{UpDownCounter, UpDownCounterRef};
 pub use crate::registry::{Collector, Registry, RegistrySettings, Rejected, WeakRegistry};
-#[cfg(feature = "derive")]
-pub use crate::summary::field::SummaryFamily;
-pub use crate::summary::{Summary, SummarySettings};
 pub use crate::time::clock::Stamp;
 pub use crate::time::engine_clock::{Clock, ManualClock, Moment};
 pub use crate::time::timer_clock::TimerClock;
@@ -111,4 +107,5 @@ pub use tachometer_model::snapshot::{
     Delta, ExplicitBuckets, HistogramSnapshot, SeriesView, SlowOperation, Snapshot, Straggler,
     Value,
 };
+pub use tachometer_model::summary::SummarySettings;
 pub use tachometer_model::{Buckets, Definition, Error, Kind, Precision, Unit};

@@ -1,6 +1,7 @@
 //! The bounds that a histogram exports.
 
 use crate::Unit;
+use crate::summary::SummarySettings;
 use tachometer_support::sorted_map::SortedMap;
 use tachometer_support::sync::ForkLock;
 
@@ -33,6 +34,9 @@ pub enum Buckets {
     /// snapshots it is a [`Kind::FloatHistogram`](crate::Kind::FloatHistogram), so every format has
     /// these bounds instead of a native or exponential histogram. A `Timing` with buckets has these.
     Explicit(&'static [f64]),
+    /// No bounds, for a float histogram that is exported as a summary. Snapshots never have these.
+    #[doc(hidden)]
+    Summary(&'static SummarySettings),
 }
 
 const WIDE_LATENCY: &[f64] = &[
@@ -98,6 +102,7 @@ impl Buckets {
             Buckets::Auto => wide,
             Buckets::Compact => compact,
             Buckets::Fixed(bounds) | Buckets::Explicit(bounds) => bounds,
+            Buckets::Summary(_) => &[],
         }
     }
 }

@@ -12,6 +12,7 @@ pub use crate::unit::{UNITS, Unit, time_unit};
 use crate::error::Error;
 use crate::limits::{MAX_ADAPTER_BUCKETS, MAX_BUCKETS, MAX_HELP_BYTES};
 use crate::names::check_metric_name;
+use crate::summary::{check_summary, settings_of};
 use crate::unit::{NANOS_PER_SECOND, TIME_UNITS, unit_suffix};
 use std::borrow::Cow;
 use std::fmt;
@@ -134,6 +135,9 @@ pub struct Definition {
 
 impl fmt::Display for Definition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(settings) = settings_of(self) {
+            return write!(f, "summary {:?}, {settings:?}, help {:?}", self.name, self.help);
+        }
         write!(f, "{} {:?}, unit {:?}", self.kind.name(), self.name, self.unit)?;
         if is_histogram(self.kind) {
             let figures = self.precision.figures();
@@ -216,6 +220,7 @@ impl DefinitionExt for Definition {
         }
         match self.kind {
             Kind::FloatHistogram => {
+                settings_of(self).map_or(Ok(()), check_summary)?;
                 check_float_bounds(self.bounds(), &self.name, MAX_ADAPTER_BUCKETS)
             }
             _ => check_buckets(self.buckets, &self.name),
@@ -306,6 +311,10 @@ pub fn check_buckets(buckets: Buckets, name: &str) -> Result<(), Error> {
         Buckets::Auto | Buckets::Compact => Ok(()),
         Buckets::Explicit(bounds) => check_float_bounds(bounds, name, MAX_BUCKETS),
         Buckets::Fixed(bounds) => check_bounds(bounds, name),
+        Buckets::Summary(_) => {
+            let reason = format!("{name} is not a summary");
+            Err(Error::InvalidSetting { setting: "quantiles", reason })
+        }
     }
 }
 

@@ -20,6 +20,7 @@ pub use start::{Baseline, Start};
 use super::{Definition, Kind};
 use crate::definition::{DefinitionExt as _, is_histogram, recorded_bounds};
 use crate::external::{ExternalSeries, Role};
+use crate::summary::{Part, SummarySeries};
 use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -45,6 +46,8 @@ pub enum ValueSource {
         /// The slot of the HDR histogram that holds the same values in finer buckets.
         hdr_slot: u32,
     },
+    /// A part of a series of a summary, computed from the cut.
+    Summary(Arc<SummarySeries>, Part),
     /// A gauge whose slot holds an integer.
     Integer {
         /// The gauge's slot.
@@ -142,6 +145,7 @@ impl ValueSource {
             ValueSource::Resumed(resumed) => resumed.0.slot(),
             ValueSource::Process(_)
             | ValueSource::One
+            | ValueSource::Summary(..)
             | ValueSource::Callback(_)
             | ValueSource::External(..) => None,
         }
@@ -271,8 +275,8 @@ pub struct SeriesLayout {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Identity {
     registration_id: u64,
-    /// The series' first slot, or `usize::MAX` if it has none. An `Option` would add eight bytes to
-    /// every series that a history stores.
+    /// The series' first slot, the number of its [`Part`], or else `usize::MAX`. An `Option` would add
+    /// eight bytes to every series that a history stores.
     slot: usize,
 }
 
@@ -310,7 +314,10 @@ impl SeriesLayout {
             Some(predecessor) => predecessor.identity,
             None => Identity {
                 registration_id: self.registration_id,
-                slot: self.source.slot().unwrap_or(usize::MAX),
+                slot: match self.source {
+                    ValueSource::Summary(_, part) => part.number(),
+                    _ => self.source.slot().unwrap_or(usize::MAX),
+                },
             },
         }
     }
@@ -351,7 +358,8 @@ impl SeriesLayout {
     /// series. It accumulates but can fall, so only its `_count` shows a reset. It is a gauge,
     /// unless an export has derived it from a histogram, in which case it is a float counter.
     pub fn is_summary_sum(&self) -> bool {
-        self.has_role(Role::SummarySum)
+        matches!(self.source.storage(), ValueSource::Summary(_, Part::Sum))
+            || self.has_role(Role::SummarySum)
     }
 
     fn has_role(&self, role: Role) -> bool {

@@ -23,6 +23,7 @@ mod moment;
 pub mod names;
 pub mod snapshot;
 pub mod splits;
+pub mod summary;
 mod unit;
 
 pub use definition::{Buckets, Definition, Precision};

@@ -3,10 +3,10 @@
 use crate::registrar::sanitize::exporter_name;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use tachometer_engine::adapter::configured_buckets;
+use tachometer_engine::adapter::{configured_buckets, like_exporter, summary_buckets};
 use tachometer_engine::limits::MAX_ADAPTER_BUCKETS;
 use tachometer_engine::naming::check_summary;
-use tachometer_engine::{Error, Registry, SummarySettings, Unit};
+use tachometer_engine::{Buckets, Error, Kind, Registry, SummarySettings, Unit};
 
 /// Makes a [`Recorder`](super::Recorder) export the same series as `metrics-exporter-prometheus`.
 ///
@@ -32,9 +32,7 @@ use tachometer_engine::{Error, Registry, SummarySettings, Unit};
 ///
 /// Label names, series limits and rejected updates are as in the [default mode](super). If the
 /// application gives a summary a label named `quantile`, that label is renamed to
-/// `exported_quantile`. Summaries are recorded in atomics that all threads share, so they are
-/// slower than histograms. A snapshot also does not read summaries at the same instant as the other
-/// metrics.
+/// `exported_quantile`.
 ///
 /// These differences from the exporter remain:
 ///
@@ -47,7 +45,7 @@ use tachometer_engine::{Error, Registry, SummarySettings, Unit};
 #[derive(Clone, Debug, Default)]
 #[must_use]
 pub struct PrometheusCompat {
-    pub(super) summaries: SummarySettings,
+    summaries: SummarySettings,
     buckets: Option<Arc<[f64]>>,
     buckets_by_matcher: BTreeMap<Matcher, Arc<[f64]>>,
 }
@@ -118,8 +116,22 @@ impl PrometheusCompat {
         check_summary(&self.summaries)
     }
 
-    /// The bounds of the histogram with the sanitized `name`, or `None` if it is a summary.
-    pub(super) fn bounds(&self, registry: &Registry, name: &str) -> Option<&[f64]> {
+    /// Returns the buckets of the histogram with the sanitized `name`, if it is of `kind`: a float
+    /// histogram, or a summary.
+    pub(super) fn buckets_of(
+        &self,
+        kind: Kind,
+        registry: &Registry,
+        name: &str,
+    ) -> Option<Buckets> {
+        match (kind, self.bounds(registry, name)) {
+            (Kind::FloatHistogram, Some(bounds)) => Some(Buckets::computed(bounds)),
+            (Kind::Summary, None) => Some(summary_buckets(like_exporter(self.summaries.clone()))),
+            _ => None,
+        }
+    }
+
+    fn bounds(&self, registry: &Registry, name: &str) -> Option<&[f64]> {
         if let Some(buckets) = configured_buckets(registry, name) {
             return Some(buckets.bounds(Unit::None));
         }

@@ -26,7 +26,7 @@ use tachometer_engine::adapter::{
     SweepContext, Watch, current_trace, has_trace_source,
 };
 use tachometer_engine::columns::is_histogram;
-use tachometer_engine::{Counter, FloatHistogram, Gauge, Histogram, Kind};
+use tachometer_engine::{Counter, Gauge, Histogram, Kind};
 use tachometer_support::sync::ForkLock;
 
 /// The handle of one series of the type `M`.
@@ -34,7 +34,7 @@ use tachometer_support::sync::ForkLock;
 #[repr(align(64))]
 pub(super) struct Handle<M> {
     lease: Lease,
-    /// The buckets of a float histogram. `None` for other types.
+    /// The buckets of a float histogram or a summary. `None` for other types.
     buckets: Option<Box<LeasedBuckets>>,
     /// How a histogram converts its values to integers.
     conversion: Conversion,
@@ -58,7 +58,7 @@ pub(super) struct Handle<M> {
 struct PlainValues {
     /// For a [`Histogram`].
     conversion: Conversion,
-    /// For a [`FloatHistogram`]: the largest absolute value.
+    /// For a float histogram or a summary: the largest absolute value.
     max: f64,
 }
 
@@ -102,7 +102,7 @@ impl<M: NativeMetric> Handle<M> {
     ) -> Arc<Self> {
         let handle = Arc::new_cyclic(|this| Handle {
             lease: Lease::new(&resolved.slot),
-            buckets: (M::KIND == Kind::FloatHistogram)
+            buckets: matches!(M::KIND, Kind::FloatHistogram | Kind::Summary)
                 .then(|| Box::new(LeasedBuckets::new(&resolved.slot))),
             conversion: resolved.conversion,
             plain_values: if is_histogram(M::KIND) && has_trace_source() {
@@ -169,7 +169,7 @@ impl<M: NativeMetric> Handle<M> {
     fn restore(&self) -> bool {
         let mut registration = self.registration.lock();
         if registration.slot.is_none() {
-            let bounds = self.buckets.as_ref().map(|buckets| buckets.bounds());
+            let bounds = self.buckets.as_ref().map(|buckets| buckets.declared());
             let (name, labels) = (self.key.name(), self.key.labels());
             let resolved = self.registrar.find_or_register_slot(M::KIND, name, labels, bounds);
             let Some(resolved) = resolved else { return false };
@@ -386,24 +386,33 @@ impl Handle<Histogram> {
     }
 }
 
-impl Handle<FloatHistogram> {
-    pub(super) fn record_n(&self, value: f64, n: u64) {
+impl<M: NativeMetric> Handle<M> {
+    /// Records in a float histogram or a summary.
+    pub(super) fn record_float(&self, value: f64, n: u64) {
         if value.abs() <= self.plain_values.max
             && let Some(buckets) = &self.buckets
+            && !buckets.is_omitted_from_summary(value)
         {
             self.record_or_restore(|| buckets.record(&self.lease, value, n));
         } else {
-            self.record_special(value, n);
+            self.record_special_float(value, n);
         }
     }
 
-    /// Records a value that is invalid, or that may have an exemplar.
+    /// Records a value that is invalid, that may have an exemplar, or that the HDR buckets of a
+    /// summary omit.
     #[cold]
     #[inline(never)]
-    fn record_special(&self, value: f64, n: u64) {
+    fn record_special_float(&self, value: f64, n: u64) {
         let Some(buckets) = self.buckets.as_ref().filter(|_| value.is_finite()) else {
             return self.registrar.refused.value.add(n);
         };
+        if n > 0 && buckets.is_omitted_from_summary(value) {
+            self.record_or_restore(|| {
+                let slot = self.registration.lock().slot.clone();
+                slot.map(|slot| slot.add_omitted(value, n)).is_some()
+            });
+        }
         let trace = current_trace();
         self.record_or_restore(|| match trace {
             Some(ids) => buckets.record_traced(&self.lease, value, n, ids),

@@ -15,7 +15,7 @@ use crate::registrar::NativeMetric;
 use std::cell::RefCell;
 use std::sync::{Arc, Weak};
 use std::thread::LocalKey;
-use tachometer_engine::{Counter, FloatHistogram, Gauge, Histogram};
+use tachometer_engine::{Counter, FloatHistogram, Gauge, Histogram, Summary};
 
 /// The initial number of slots in a table.
 const INITIAL_SIZE: usize = 32;
@@ -56,8 +56,8 @@ macro_rules! thread_cached {
         }
     )* };
 }
-thread_cached! { metrics::Key: Counter Gauge Histogram FloatHistogram }
-thread_cached! { metrics_0_25::Key: Counter Gauge Histogram FloatHistogram }
+thread_cached! { metrics::Key: Counter Gauge Histogram FloatHistogram Summary }
+thread_cached! { metrics_0_25::Key: Counter Gauge Histogram FloatHistogram Summary }
 
 /// The handle of `key`, if the calling thread's table has it.
 #[inline(always)]

@@ -3,12 +3,11 @@
 
 use super::handle::RefusedHandle;
 use super::stripes::Stripe;
-use super::summaries;
 use super::thread_cache;
 use super::{Recorder, SeriesStore};
 use crate::registrar::Conversion;
 use tachometer_engine::adapter::GaugeChange;
-use tachometer_engine::{Counter, FloatHistogram, Gauge, Histogram, Kind};
+use tachometer_engine::{Counter, FloatHistogram, Gauge, Histogram, Kind, Summary};
 
 /// Implements a recorder's `describe_*` and `register_*` methods for one type of metric.
 ///
@@ -41,18 +40,18 @@ macro_rules! recorder_methods {
     };
 }
 
-/// Implements `HistogramFn` for types that have the method `record_n`, themselves or in `$field`.
+/// Implements `HistogramFn` for the stripes of these types of metric.
 macro_rules! impl_histogram_fn {
-    ($($handle:ty $(=> $field:tt)?),*) => { $(
-        impl api::HistogramFn for $handle {
+    ($($metric:ty => $record:ident),*) => { $(
+        impl api::HistogramFn for Stripe<$metric> {
             #[inline]
             fn record(&self, value: f64) {
-                self$(.$field)?.record_n(value, 1);
+                self.0.$record(value, 1);
             }
 
             #[inline]
             fn record_many(&self, value: f64, count: usize) {
-                self$(.$field)?.record_n(value, count as u64);
+                self.0.$record(value, count as u64);
             }
         }
     )* };
@@ -82,19 +81,19 @@ macro_rules! impl_version {
         #[inline(never)]
         fn compat_histogram(recorder: &Recorder, key: &api::Key) -> Option<api::Histogram> {
             let series = &recorder.series;
-            let compat = series.compat.get()?;
+            series.compat.get()?;
             // The histogram is a float histogram if it has buckets, and otherwise a summary. Check
             // the caches of both types before creating either.
             if let Some(handle) = thread_cache::find::<FloatHistogram, _>(recorder.id, key) {
                 return Some(api::Histogram::from_arc(handle));
             }
-            if let Some(summary) = compat.find(key) {
+            if let Some(summary) = thread_cache::find::<Summary, _>(recorder.id, key) {
                 return Some(api::Histogram::from_arc(summary));
             }
             if let Some(handle) = recorder.find_or_create(&series.float_histograms, key) {
                 return Some(api::Histogram::from_arc(handle));
             }
-            let summary = compat.find_or_create(&series.registrar, key, series.idle_timeout.get().copied())?;
+            let summary = recorder.find_or_create(&series.summaries, key)?;
             Some(api::Histogram::from_arc(summary))
         }
 
@@ -143,7 +142,7 @@ macro_rules! impl_version {
             }
         }
 
-        impl_histogram_fn!(Stripe<Histogram> => 0, Stripe<FloatHistogram> => 0, summaries::Handle);
+        impl_histogram_fn!(Histogram => record_n, FloatHistogram => record_float, Summary => record_float);
 
         impl_refused! {
             CounterFn: increment(u64) absolute(u64);

@@ -61,9 +61,9 @@ pub(super) fn sanitize_labels<'a>(
         if key.starts_with("__") {
             key = format!("_{}", key.trim_start_matches('_'));
         }
-        // A histogram uses the `le` label for its bucket bounds.
-        if key == "le" && is_histogram(kind) {
-            key = "exported_le".to_owned();
+        // Histograms and summaries add these labels themselves.
+        if key == "le" && is_histogram(kind) || key == "quantile" && kind == Kind::Summary {
+            key = format!("exported_{key}");
         }
         let key = truncate(&key, MAX_NAME_BYTES);
         let value = truncate(value, MAX_LABEL_VALUE_BYTES).to_owned();

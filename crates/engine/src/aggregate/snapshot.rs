@@ -254,6 +254,9 @@ impl SnapshotBuilder {
                     let bits = cutter.scalar(*slot);
                     (if *is_signed { bits as i64 as f64 } else { bits as f64 }).to_bits()
                 }
+                ValueSource::Summary(series, part) => {
+                    definition.bits_of(series.read(*part, cutter, moment.elapsed))
+                }
                 ValueSource::One => 1f64.to_bits(),
                 ValueSource::Callback(read) => {
                     callbacks.push((*index, Callback::Gauge(definition.clone(), read.clone())));

@@ -283,15 +283,9 @@ const fn check_buckets(field: &Field, leaf: &Leaf) -> Option<Text> {
 const fn check_summary(field: &Field, leaf: &Leaf) -> Option<Text> {
     if !matches!(leaf.kind, Kind::Summary) {
         if has_summary_setting(field) {
-            fail!("`quantiles` and `window` need a `Summary` or a `SummaryFamily`");
+            fail!("`quantiles` and `window` need a `Summary`");
         }
         return None;
-    }
-    if leaf.dynamic_labels.is_none() && (field.labels.is_some() || field.limit.is_some()) {
-        fail!("`labels` and `limit` need a family; write `SummaryFamily<…>`");
-    }
-    if field.expire_after.is_some() {
-        fail!("the series of a summary do not expire; remove `expire_after`");
     }
     if matches!(field.window, Some(window) if window.is_zero()) {
         fail!("write a `window` of several engine intervals");

@@ -5,7 +5,7 @@ use crate::record::bundle::BundleField;
 use crate::record::family::element::Element;
 use crate::{
     Counter, EnumFamily, EnumLabels, FamilyOf, FloatCounter, FloatHistogram, Gauge, Histogram,
-    IntGauge, IntHistogram, LabelEnum, Labels, Metric, StateSet, Timing, UpDownCounter,
+    IntGauge, IntHistogram, LabelEnum, Labels, Metric, StateSet, Summary, Timing, UpDownCounter,
 };
 
 /// Implements [`MetricField`] for a [`BundleField`], with the given fields of its [`Leaf`].
@@ -34,6 +34,7 @@ metric_field!([] Histogram);
 metric_field!([] IntHistogram, is_whole: true);
 metric_field!([] FloatCounter);
 metric_field!([] FloatHistogram);
+metric_field!([] Summary);
 metric_field!([] Timing, is_timing: true);
 metric_field!([S: LabelEnum] StateSet<S>);
 metric_field!([M: Metric, L: EnumLabels] EnumFamily<M, L>);

@@ -10,7 +10,7 @@ use crate::registry::configure::configured_family_limit;
 use crate::registry::early::EarlyMetric;
 use crate::registry::giving_way::GivesWay;
 use crate::registry::{declare_once, declare_unused};
-use crate::{Buckets, Error, Kind, MetricBuilder, Registry, Unit};
+use crate::{Buckets, Error, Kind, MetricBuilder, Registry, SummarySettings, Unit};
 use std::collections::BTreeSet;
 use tachometer_kernel::sync::fork_lock::ForkLock;
 use tachometer_model::definition::is_histogram;
@@ -159,7 +159,26 @@ impl Entry {
         let help = Vec::from_iter(self.field.help.split_whitespace()).join(" ");
         let mut metric = registry.metric(&self.name, help);
         (metric.keys, metric.options) = (self.keys(), self.settings().1);
-        metric
+        self.with_own_buckets(metric)
+    }
+
+    /// Gives a summary its quantiles and window. Removes the buckets of any other metric that is no
+    /// histogram, because the caller may pass the same buckets to every metric.
+    fn with_own_buckets<'a>(&self, metric: MetricBuilder<'a>) -> MetricBuilder<'a> {
+        match self.leaf.kind {
+            Kind::Summary => {
+                let mut settings = SummarySettings::new();
+                if let Some(quantiles) = self.field.quantiles {
+                    settings = settings.quantiles(quantiles);
+                }
+                if let Some(window) = self.field.window {
+                    settings = settings.window(window);
+                }
+                metric.quantiles(settings)
+            }
+            kind if is_histogram(kind) => metric,
+            _ => metric.buckets(Buckets::Auto),
+        }
     }
 
     /// Like [`Entry::builder`], but states a family's limit, because a family without one would
@@ -174,8 +193,7 @@ impl Entry {
 
     /// Whether this is a family that takes its limit from the settings when it is registered.
     fn has_default_limit(&self) -> bool {
-        let is_family = self.leaf.dynamic_labels.is_some() && self.leaf.kind != Kind::Summary;
-        is_family && self.field.limit.is_none()
+        self.leaf.dynamic_labels.is_some() && self.field.limit.is_none()
     }
 
     fn register(&self, metric: MetricBuilder<'_>) -> Result<Box<dyn Handle>, Error> {
@@ -227,11 +245,7 @@ fn register_all(
     let mut metrics = Vec::with_capacity(entries.len());
     let mut existed = Vec::with_capacity(entries.len());
     for entry in &entries {
-        let mut metric = adjust(entry.builder(registry));
-        if !is_histogram(entry.leaf.kind) {
-            // The caller may pass the same buckets to every metric.
-            metric.options.buckets = Buckets::Auto;
-        }
+        let metric = entry.with_own_buckets(adjust(entry.builder(registry)));
         existed.push(entry.check(metric.clone())?);
         metrics.push(metric);
     }
@@ -309,7 +323,7 @@ pub(super) fn register_placeholders(owner: &'static Struct, address: usize) {
                 let _ = replaceable.gauge(&name, &peak_help(&entry.name, suffix));
             }
         } else if entry.leaf.kind != Kind::Summary && entry.field.computed_buckets.is_none() {
-            // A summary has no quantiles to show yet, and could not give way.
+            // A summary has no quantiles to show yet.
             let _ = entry.register(entry.global_builder(&adoptable));
         }
     }

@@ -52,16 +52,13 @@ pub enum CollectedValue {
 #[derive(Debug)]
 pub struct Collected {
     pub(crate) table: Table,
-    /// Whether to omit the suffix `_sum` if a summary's name already ends in `sum`, and likewise
-    /// for `_count`. This matches `metrics-exporter-prometheus`.
-    pub(crate) omits_repeated_suffixes: bool,
 }
 
 impl Collected {
     /// Creates an empty set of series in `registry`. The set does not keep the registry alive.
     #[inline]
     pub fn new(registry: &Registry) -> Collected {
-        Collected { table: Table::new(registry, Origin::Collected), omits_repeated_suffixes: false }
+        Collected { table: Table::new(registry, Origin::Collected) }
     }
 
     /// Replaces all series by those of `families`, and returns the series that the registry
@@ -73,7 +70,7 @@ impl Collected {
     pub fn update(&mut self, families: &[CollectedFamily]) -> Vec<Refusal> {
         self.table.update(|update| {
             for family in families {
-                family.write_to(update, self.omits_repeated_suffixes);
+                family.write_to(update);
             }
         })
     }
@@ -82,7 +79,7 @@ impl Collected {
 impl CollectedFamily {
     /// Sets all series of this metric in `update`.
     #[inline]
-    fn write_to(&self, update: &mut Update<'_>, omits_repeated_suffixes: bool) {
+    fn write_to(&self, update: &mut Update<'_>) {
         let histogram_definition =
             if update.is_split(&self.name) { None } else { self.histogram_definition() };
         for (labels, value) in &self.series {
@@ -106,16 +103,8 @@ impl CollectedFamily {
                         set("", Some(q), Kind::Summary, ExternalValue::Number(value));
                     }
                     let count = count as f64;
-                    for (suffix, kind, value) in [
-                        ("_sum", Kind::Gauge, ExternalValue::SummarySum { sum, count }),
-                        ("_count", Kind::Counter, ExternalValue::Number(count)),
-                    ] {
-                        if omits_repeated_suffixes && self.name.ends_with(&suffix[1..]) {
-                            set("", None, Kind::Summary, value);
-                        } else {
-                            set(suffix, None, kind, value);
-                        }
-                    }
+                    set("_sum", None, Kind::Gauge, ExternalValue::SummarySum { sum, count });
+                    set("_count", None, Kind::Counter, ExternalValue::Number(count));
                 }
                 CollectedValue::Histogram { ref buckets, sum, count } => {
                     let Some(definition) = &histogram_definition else {

@@ -7,7 +7,6 @@ use super::value::ReportedBuckets;
 use super::{SeriesKey, Update};
 use crate::logging::{Level, log_message};
 use crate::registry::external::{Cause, ExternalHandle, Refusal};
-use crate::sketch::FinalQuantile;
 use crate::{Definition, Kind, Registry, WeakRegistry};
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -237,20 +236,6 @@ impl Table {
         let mut bytes = Vec::new();
         key.encode_into(&mut bytes);
         self.series.contains_key(&bytes[..])
-    }
-
-    /// Gives the registry `values`, the observations from which the quantile series `key` is
-    /// computed. Call this just before the series [ends](Table::end).
-    #[inline]
-    pub(crate) fn keep_quantile_values(&self, key: SeriesKey<'_>, values: FinalQuantile) {
-        let mut bytes = Vec::new();
-        key.encode_into(&mut bytes);
-        let handle = self.series.get(&bytes[..]).and_then(|entry| entry.handle.as_ref());
-        if let Some(handle) = handle
-            && let Some(registry) = self.registry.upgrade()
-        {
-            registry.keep_quantile_values(handle, values);
-        }
     }
 
     #[inline]

@@ -12,13 +12,13 @@ use crate::record::builder::register_slot;
 use crate::registry::companions::peak_help;
 use crate::registry::expiry::add_sweeper;
 use crate::registry::idle::{Sweep, SweepContext};
-use crate::sketch::{from_ordered_bits, ordered_bits};
 use crate::{Error, Histogram, Kind, MetricBuilder, Precision, Registry, WeakRegistry};
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 use tachometer_kernel::sync::forking::{ResetInChild, reset_in_children};
+use tachometer_model::summary::sketch::{from_ordered_bits, ordered_bits};
 use tachometer_support::sync::ForkLock;
 
 /// A gauge that also exports its smallest and largest recent value, as `NAME_min` and `NAME_max`.

@@ -12,7 +12,7 @@ use crate::declaration::{Bundle, Label};
 use crate::registry::declare_once;
 use crate::{
     Counter, EnumFamily, Error, FloatCounter, FloatHistogram, Gauge, Histogram, IntGauge,
-    IntHistogram, Kind, Registry, Timing, UpDownCounter,
+    IntHistogram, Kind, Registry, Summary, Timing, UpDownCounter,
 };
 use std::any::Any;
 use std::cell::LazyCell;
@@ -81,6 +81,7 @@ single_series_field!(IntGauge, MetricBuilder::int_gauge);
 single_series_field!(Timing, MetricBuilder::timing);
 single_series_field!(IntHistogram, MetricBuilder::declared_int_histogram);
 single_series_field!(Histogram, MetricBuilder::histogram);
+single_series_field!(Summary, MetricBuilder::summary);
 single_series_field!(FloatCounter, MetricBuilder::float_counter);
 single_series_field!(FloatHistogram, MetricBuilder::declared_float_histogram);
 

@@ -6,6 +6,7 @@
 use super::current_trace::TraceIds;
 use super::float::cells::{ExactBuckets, Observation};
 use super::target::Change;
+use crate::Buckets;
 use crate::registry::SlotGuard;
 use crate::registry::allocation::Place;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -108,18 +109,28 @@ pub struct LeasedBuckets {
     /// before the lease is renewed and loaded after the lease is claimed, so the lease orders it.
     hdr_slot: AtomicU32,
     buckets: &'static ExactBuckets,
+    declared: Buckets,
 }
 
 impl LeasedBuckets {
     /// Creates the state for the float histogram in `guard`.
     pub fn new(guard: &SlotGuard) -> LeasedBuckets {
         let buckets = ExactBuckets::of(guard.definition());
-        LeasedBuckets { hdr_slot: AtomicU32::new(guard.hdr_slot()), buckets }
+        let declared = guard.definition().buckets;
+        LeasedBuckets { hdr_slot: AtomicU32::new(guard.hdr_slot()), buckets, declared }
     }
 
-    /// Returns the upper bounds of the buckets.
-    pub fn bounds(&self) -> &'static [f64] {
-        self.buckets.bounds()
+    /// Returns the buckets that the series was registered with.
+    pub fn declared(&self) -> Buckets {
+        self.declared
+    }
+
+    /// Whether this is a summary whose HDR buckets omit `value`. The caller must then pass the value
+    /// to [`SlotGuard::add_omitted`] before it records it.
+    #[inline]
+    pub fn is_omitted_from_summary(&self, value: f64) -> bool {
+        matches!(self.declared, Buckets::Summary(_))
+            && !Observation::new(self.buckets, value, 1).fits_hdr_buckets()
     }
 
     /// Switches to the series in `guard`, which must have the same bounds and unit. Call this
@@ -127,7 +138,7 @@ impl LeasedBuckets {
     pub fn renew(&self, guard: &SlotGuard) {
         assert_eq!(
             guard.definition().bounds(),
-            self.bounds(),
+            self.buckets.bounds(),
             "the new slot must have the same bounds"
         );
         self.hdr_slot.store(guard.hdr_slot(), Ordering::Relaxed);

@@ -10,8 +10,8 @@
 pub(crate) mod prelude {
     pub(crate) use super::{
         counter_methods, duration_methods, float_counter_methods, float_histogram_methods,
-        gauge_methods, histogram_methods, int_gauge_methods, int_histogram_methods, timing_methods,
-        unregister_method, up_down_methods,
+        gauge_methods, histogram_methods, int_gauge_methods, int_histogram_methods,
+        summary_methods, timing_methods, unregister_method, up_down_methods,
     };
     pub(crate) use crate::record::float::cells::Observation;
     pub(crate) use crate::record::float::counter::warn_invalid;
@@ -508,8 +508,34 @@ macro_rules! int_histogram_methods {
     };
 }
 
+macro_rules! summary_methods {
+    ([$($by:tt)?]) => {
+        /// Records `value`, which may be negative. Returns `false` without recording it if it is NaN
+        /// or infinite.
+        #[inline(always)]
+        #[doc(alias = "observe")]
+        pub fn record($($by)? self, value: f64) -> bool {
+            self.record_n(value, 1)
+        }
+
+        /// Records `value` `n` times; see [`record`](Self::record).
+        #[inline(always)]
+        pub fn record_n($($by)? self, value: f64, n: u64) -> bool {
+            $crate::record::summary::record_in_summary(self.shared_target(), value, n)
+        }
+
+        /// Records a duration in seconds.
+        #[inline]
+        pub fn record_duration($($by)? self, duration: Duration) {
+            self.record($crate::record::float::cells::seconds_of(duration));
+        }
+
+        unregister_method!([$($by)?]);
+    };
+}
+
 pub(crate) use {
     counter_methods, duration_methods, exact_histogram_methods, float_counter_methods,
     float_histogram_methods, gauge_methods, histogram_methods, int_gauge_methods,
-    int_histogram_methods, timing_methods, unregister_method, up_down_methods,
+    int_histogram_methods, summary_methods, timing_methods, unregister_method, up_down_methods,
 };

@@ -43,6 +43,7 @@ pub(crate) mod sampled;
 pub(crate) mod sampler;
 pub(crate) mod stages;
 pub(crate) mod state_set;
+pub(crate) mod summary;
 mod target;
 mod timed_future;
 pub(crate) mod timer;

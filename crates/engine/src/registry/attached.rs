@@ -63,17 +63,6 @@ fn find_or_attach(
     })
 }
 
-/// Removes `value`, if [`attached`] has stored it in this scope of the registry.
-#[cfg(feature = "derive")]
-pub(crate) fn detach(registry: &Registry, value: &Value) {
-    // The caller holds a reference, so no destructor runs under the registry's locks.
-    let _emptied_scope = registry.inner.with_tables(|tables| {
-        tables.scopes.remove_from(&registry.scope, |contents| {
-            contents.attached.retain(|(_, other)| !Arc::ptr_eq(other, value));
-        })
-    });
-}
-
 /// Returns the value that [`attached`] has stored under `key`, if any.
 #[cfg(feature = "derive")]
 pub(crate) fn find_attached<T: Any + Send + Sync>(

@@ -17,6 +17,7 @@ use tachometer_model::Error;
 use tachometer_model::definition::DefinitionExt as _;
 use tachometer_model::layout::ValueSource;
 use tachometer_model::snapshot::REJECTED_RECORDS;
+use tachometer_model::summary::settings_of;
 use tachometer_support::sort;
 
 impl Registry {
@@ -81,7 +82,13 @@ impl Registry {
         definition: &Definition,
     ) -> Result<Vec<(&'a str, &'a str)>, Error> {
         let mut own_labels: Vec<_> = own_labels.collect();
-        check_and_sort(&self.scope, &mut own_labels, definition.kind)?;
+        if settings_of(definition).is_some() {
+            // A summary adds the label `quantile`, and has no `le`.
+            own_labels.push(("quantile", ""));
+            check_and_sort(&self.scope, &mut own_labels, Kind::Summary)?;
+        } else {
+            check_and_sort(&self.scope, &mut own_labels, definition.kind)?;
+        }
         own_labels.retain(|(name, value)| {
             !value.is_empty() || definition.kind == Kind::StateSet && *name == definition.name
         });

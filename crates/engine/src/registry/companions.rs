@@ -72,7 +72,9 @@ impl RegistryInner {
         let mut names = std::mem::take(&mut tables.histograms_with_companions);
         let selected = tables.families.iter();
         let selected = selected.filter(|(name, family)| {
-            is_histogram(family.definition.kind) && companions(name).next().is_some()
+            is_histogram(family.definition.kind)
+                && !family.is_summary()
+                && companions(name).next().is_some()
         });
         names.extend(selected.map(|(name, _)| name.clone()));
         drop(tables);
@@ -104,7 +106,7 @@ impl Tables {
     /// Adds a series to `gauge` for each series of `histogram` that has none.
     fn add_gauges(&mut self, gauge: &Definition, histogram: String) -> Result<(), Error> {
         let family = self.families.get(&histogram);
-        if !family.is_some_and(|family| is_histogram(family.definition.kind)) {
+        if !family.is_some_and(|it| is_histogram(it.definition.kind) && !it.is_summary()) {
             return Ok(());
         }
         gauge.check()?;

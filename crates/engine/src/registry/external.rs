@@ -16,7 +16,6 @@
 use super::registration::Flag;
 use super::series_labels::SeriesLabels;
 use super::{MetricFamily, Registration, Registry, Tables, checked_labels};
-use crate::sketch::FinalQuantile;
 use crate::{Definition, Error, Kind};
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -25,6 +24,7 @@ use tachometer_model::bounds;
 use tachometer_model::definition::{DefinitionExt as _, as_exported, is_counter};
 use tachometer_model::external::ExternalSeries;
 use tachometer_model::layout::{Labels, ValueSource};
+use tachometer_model::summary::settings_of;
 
 /// An external series to be added to a registry.
 #[derive(Debug)]
@@ -138,19 +138,12 @@ impl Registry {
     /// See [`Update::histogram_to_join`](crate::external::Update::histogram_to_join).
     pub(crate) fn histogram_to_join(&self, name: &str) -> Option<Arc<Definition>> {
         self.inner.with_tables(|tables| {
-            let family = tables.families.get(name)?;
+            let family = tables.families.get(name).filter(|family| !family.is_summary())?;
             // An imported float histogram gives way to `NAME_bucket` instead.
             let stays = family.definition.kind == Kind::Histogram
                 || family.definition.kind == Kind::FloatHistogram && !family.is_imported;
             stays.then(|| family.exported_definition())
         })
-    }
-
-    /// Stores the `values` that the quantile series `handle` was computed from. They are freed when
-    /// the series is removed, so the caller must [end](Registry::end_external) the series.
-    pub(crate) fn keep_quantile_values(&self, handle: &ExternalHandle, values: FinalQuantile) {
-        self.inner
-            .with_tables(|tables| tables.final_quantiles.insert(handle.registration.id(), values));
     }
 
     /// [Ends](super::unregister) the given series. Their table must hold their final values, and
@@ -186,6 +179,7 @@ impl MetricFamily {
         let has_same_hdr_buckets =
             (current.unit, current.precision) == (definition.unit, definition.precision);
         match (current.kind, definition.kind) {
+            _ if self.is_summary() => false,
             _ if is_counter(current.kind) && is_counter(definition.kind) => true,
             // Programs may disagree about a metric's type, or omit it. A family of these kinds
             // stores floats, so it can hold the value of any of these series.
@@ -211,7 +205,10 @@ impl MetricFamily {
             current.kind == Kind::FloatHistogram && definition.kind == Kind::FloatHistogram;
         if self.is_imported && (are_float_histograms || is_buckets_of(current, definition)) {
             Cause::Bounds
-        } else if current.name == definition.name && can_reshape(definition, current) {
+        } else if current.name == definition.name
+            && !self.is_summary()
+            && can_reshape(definition, current)
+        {
             Cause::BucketLayout
         } else {
             Cause::Conflict
@@ -224,6 +221,11 @@ impl MetricFamily {
             Cow::Borrowed(_) => self.definition.clone(),
             Cow::Owned(exported) => Arc::new(exported),
         }
+    }
+
+    /// Whether this is a summary that the application records.
+    pub(super) fn is_summary(&self) -> bool {
+        settings_of(&self.definition).is_some()
     }
 
     fn has_live_series(&self) -> bool {

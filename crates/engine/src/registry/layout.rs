@@ -2,6 +2,7 @@
 //! built from scratch, or by applying the registry's recent edits to the previous layout.
 
 mod build;
+mod summaries;
 mod update;
 
 pub(crate) use build::current_layout;

@@ -21,6 +21,7 @@ use tachometer_kernel::retire;
 use tachometer_kernel::slots::{SINK, SlotRange};
 use tachometer_model::durations::DurationScale;
 use tachometer_model::layout::{Labels, ValueSource, next_id};
+use tachometer_model::summary::SummarySeries;
 
 /// The state that the series of one registration share. When the last series and the last handle
 /// are dropped, the slots are handed back to the slot allocator for reuse.
@@ -79,8 +80,9 @@ pub(super) enum Flag {
 enum RareContent {
     /// The labels and the source of a series that has no slot.
     WithoutSlot(Labels, ValueSource),
-    /// The labels and the HDR slot of a float histogram. The registration owns its slots.
-    FloatHistogram(Labels, u32),
+    /// The labels and the HDR slot of a float histogram, and its recent values if it is a summary.
+    /// The registration owns its slots.
+    FloatHistogram(Labels, u32, Option<Arc<SummarySeries>>),
     /// The labels of a [standalone](crate::standalone) series, and the slots that it lends to the
     /// registration.
     Borrowed(Labels, BorrowedSlots),
@@ -223,7 +225,7 @@ impl Registration {
             Content::Series { labels, .. } => std::slice::from_ref(labels),
             Content::Rare { content, .. } => match &**content {
                 RareContent::WithoutSlot(labels, _)
-                | RareContent::FloatHistogram(labels, _)
+                | RareContent::FloatHistogram(labels, ..)
                 | RareContent::Borrowed(labels, _) => std::slice::from_ref(labels),
                 RareContent::MultipleSeries(label_sets) => label_sets,
                 _ => &[],
@@ -237,10 +239,18 @@ impl Registration {
         match self.rare_content() {
             Some(RareContent::WithoutSlot(_, source)) => source.clone(),
             Some(RareContent::Borrowed(_, borrowed)) => borrowed.source(),
-            Some(&RareContent::FloatHistogram(_, hdr_slot)) => {
+            Some(&RareContent::FloatHistogram(_, hdr_slot, _)) => {
                 ValueSource::Buckets { slot, hdr_slot }
             }
             _ => ValueSource::nth(self.definition.kind, slot, index * width_of(&self.definition)),
+        }
+    }
+
+    /// The recent values of its series, if that belongs to a summary.
+    pub(super) fn summary(&self) -> Option<&Arc<SummarySeries>> {
+        match self.rare_content()? {
+            RareContent::FloatHistogram(_, _, summary) => summary.as_ref(),
+            _ => None,
         }
     }
 
@@ -265,7 +275,7 @@ impl Drop for Registration {
         if let Some(range) = self.range() {
             retire(range);
         }
-        if let Some(&RareContent::FloatHistogram(_, hdr_slot)) = self.rare_content() {
+        if let Some(&RareContent::FloatHistogram(_, hdr_slot, _)) = self.rare_content() {
             retire_hdr_slot(hdr_slot, self.definition.precision, self.range());
         }
         // If a standalone series is dropped without having ended, the registry has evicted it.
@@ -326,7 +336,9 @@ impl SlotGuard {
     ) -> SlotGuard {
         let content = match labels {
             [single] if definition.kind == Kind::FloatHistogram => {
-                Content::rare(range.slot, RareContent::FloatHistogram(single.clone(), hdr_slot))
+                let summary = SummarySeries::new(&definition, range.slot, hdr_slot);
+                let content = RareContent::FloatHistogram(single.clone(), hdr_slot, summary);
+                Content::rare(range.slot, content)
             }
             [single] => Content::Series {
                 slot: slot_to_u32(range.slot),
@@ -399,7 +411,7 @@ impl SlotGuard {
     #[inline]
     pub(crate) fn hdr_slot(&self) -> u32 {
         match self.registration.rare_content() {
-            Some(&RareContent::FloatHistogram(_, hdr_slot)) => hdr_slot,
+            Some(&RareContent::FloatHistogram(_, hdr_slot, _)) => hdr_slot,
             _ => NO_HDR_SLOT,
         }
     }
@@ -407,6 +419,14 @@ impl SlotGuard {
     #[inline]
     pub(crate) fn place(&self) -> Place {
         Place { slot: self.slot() as u32, hdr_slot: self.hdr_slot() }
+    }
+
+    /// If this is a summary, gives its quantiles a value that the HDR buckets omit; see
+    /// [`SummarySeries::add_omitted`].
+    pub fn add_omitted(&self, value: f64, n: u64) {
+        if let Some(summary) = self.registration.summary() {
+            summary.add_omitted(value, n);
+        }
     }
 
     /// Whether this is the overflow series of a family.

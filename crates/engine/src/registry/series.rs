@@ -6,6 +6,7 @@ use super::series_labels::{Labelled, SeriesLabels};
 use super::sorted_list::Keyed;
 use std::sync::Arc;
 use tachometer_model::layout::ValueSource;
+use tachometer_model::summary::Part;
 
 /// One series of a [`MetricFamily`](super::family::MetricFamily).
 #[derive(Debug)]
@@ -74,7 +75,11 @@ impl Series {
     ///
     /// A histogram in a unit such as seconds has two slots, one for integers and one for durations.
     /// If the metric has recorded a duration (`has_durations`), the source is the sum of both.
+    /// The source of a summary stands for all of its parts.
     pub(super) fn layout_source(&self, has_durations: bool) -> ValueSource {
+        if let Some(summary) = self.registration.summary() {
+            return ValueSource::Summary(summary.clone(), Part::Count);
+        }
         match self.source() {
             ValueSource::Histogram(slot) if has_durations => ValueSource::Pair(slot),
             source => source,

@@ -33,6 +33,7 @@ use tachometer_model::definition::{as_exported, is_cumulative, is_histogram};
 use tachometer_model::durations::DurationScale;
 use tachometer_model::layout::{Labels, ValueSource, next_id};
 use tachometer_model::snapshot::Snapshot;
+use tachometer_model::summary::settings_of;
 use tachometer_model::{Definition, Error, Kind};
 use tachometer_support::sorted_map::SortedMap;
 
@@ -98,9 +99,6 @@ pub(crate) struct Tables {
     pub(super) copied_totals: super::start_times::CopiedTotals,
     /// The ID of the latest layout. Registrations with a higher serial number are not in it.
     pub(super) last_layout_id: u64,
-    /// The values from which the quantiles of ended summaries were computed, by the ID of each
-    /// quantile's registration.
-    pub(super) final_quantiles: SortedMap<u64, crate::sketch::FinalQuantile>,
     /// The names of the histograms that have [gauges beside them](super::companions).
     pub(super) histograms_with_companions: BTreeSet<String>,
     /// See [`request_scrape_times`](super::external::request_scrape_times).
@@ -242,15 +240,18 @@ impl Tables {
         &'a self,
         definition: &Definition,
     ) -> impl Iterator<Item = &'a MetricFamily> {
+        // A summary has samples both with suffixes and without.
+        let has_own_name = |it: &Definition| !is_histogram(it.kind) || settings_of(it).is_some();
         let (name, has_suffixes) = (&definition.name, is_histogram(definition.kind));
-        let others = ["_bucket", "_count", "_sum"].into_iter().filter_map(move |suffix| {
-            if has_suffixes {
-                self.families.get(&format!("{name}{suffix}"))
-            } else {
-                self.families.get(name.strip_suffix(suffix)?)
-            }
-        });
-        others.filter(move |other| is_histogram(other.definition.kind) != has_suffixes)
+        let uses_own_name = has_own_name(definition);
+        ["_bucket", "_count", "_sum"].into_iter().flat_map(move |suffix| {
+            let longer =
+                has_suffixes.then(|| self.families.get(&format!("{name}{suffix}"))).flatten();
+            let stem = name.strip_suffix(suffix).filter(|_| uses_own_name);
+            let shorter = stem.and_then(|stem| self.families.get(stem));
+            let longer = longer.filter(|other| has_own_name(&other.definition));
+            longer.into_iter().chain(shorter.filter(|other| is_histogram(other.definition.kind)))
+        })
     }
 
     /// Returns the family of `definition`, creating it if its name is free.

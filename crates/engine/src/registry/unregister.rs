@@ -45,8 +45,7 @@ impl Registry {
     ///
     /// The series appear with their final values in one more snapshot, and are then removed. Gauge
     /// callbacks are called once more for that snapshot, but collectors are not called again.
-    /// Summaries are read for the last time during this call. If no engine is running, the series
-    /// are removed at once.
+    /// If no engine is running, the series are removed at once.
     ///
     /// Handles that still exist remain safe to use, but their updates are no longer exported after
     /// that snapshot. Their memory is freed when they are dropped.
@@ -57,8 +56,7 @@ impl Registry {
     /// Until that snapshot, a metric's name cannot be registered with a different definition.
     ///
     /// If a counter, histogram or summary is removed several times between two snapshots, the next
-    /// snapshot shows the combined totals. Quantiles cannot be combined, so a summary shows those
-    /// from its first removal.
+    /// snapshot shows the combined totals.
     ///
     /// Registering a series twice returns two handles to one series, so unregistering it affects
     /// both.
@@ -111,7 +109,7 @@ impl Registry {
     ///
     /// The series ends as described for [`Registry::unregister`], and so do the other series of its
     /// enum family or state set. Returns `false` if there is no such series, or if it belongs to a
-    /// `static` handle or a summary, or was read from another program.
+    /// `static` handle, or was read from another program.
     ///
     /// To remove all metrics of a component, prefer to register them through a scope and
     /// [unregister the scope](Registry::unregister).
@@ -205,7 +203,6 @@ impl RegistryInner {
     pub(crate) fn merge_ended(&self, ended_count: usize, cutter: &mut Cutter) {
         for start in (0..ended_count).step_by(CHUNK_LEN) {
             let mut merges = Vec::new();
-            let mut quantiles = Vec::new();
             let mut histograms = Vec::new();
             let mut tables = self.lock();
             for registration in tables.ended.range(start..ended_count.min(start + CHUNK_LEN)) {
@@ -234,7 +231,13 @@ impl RegistryInner {
                     } else if registration.definition.kind == Kind::Summary
                         && labels.get("quantile").is_some()
                     {
-                        quantiles.push((registration.clone(), exported.registration.clone()));
+                        // Quantiles from another library cannot be combined, so keep the latest.
+                        if let (ValueSource::External(later), ValueSource::External(exported)) =
+                            (registration.source(index), exported.source())
+                            && let Some(value) = later.scalar()
+                        {
+                            exported.set_scalar(value);
+                        }
                     } else {
                         let from = registration.source(index);
                         let to = exported.source();
@@ -242,6 +245,11 @@ impl RegistryInner {
                             (from.storage(), to.storage())
                         {
                             histograms.push((from, exported.registration.clone(), to));
+                        }
+                        if let Some((from, to)) =
+                            registration.summary().zip(exported.registration.summary())
+                        {
+                            to.merge(from, cutter);
                         }
                         merges.push((from.storage().clone(), to.storage().clone(), width));
                     }
@@ -253,9 +261,6 @@ impl RegistryInner {
                     (0..from.len)
                         .for_each(|cell| cutter.merge_scalar(from.slot + cell, to.slot + cell));
                 }
-            }
-            for (from, to) in &quantiles {
-                tables.merge_quantile(from, to);
             }
             drop(tables);
             for (from, to, width) in merges {
@@ -346,24 +351,6 @@ impl Tables {
         true
     }
 
-    /// Merges the quantile series `from` into the older series `to`. Both have ended.
-    ///
-    /// Quantiles cannot be added, so this recomputes the quantile from the observations of both
-    /// series. If the observations are unknown, as for another library's summary, `to` takes the
-    /// quantile of `from`.
-    fn merge_quantile(&mut self, from: &Registration, to: &Registration) {
-        let ValueSource::External(later) = from.source(0) else { return };
-        let ValueSource::External(exported) = to.source(0) else { return };
-        let later_values = self.final_quantiles.remove(&from.id());
-        let value = match (self.final_quantiles.get_mut(&to.id()), later_values) {
-            (Some(values), Some(later_values)) => values.merge(&later_values),
-            _ => later.scalar(),
-        };
-        if let Some(value) = value {
-            exported.set_scalar(value);
-        }
-    }
-
     /// Marks `registration` as ended and queues it for removal.
     pub(super) fn push_ended(&mut self, registration: &Arc<Registration>) {
         registration.set(Flag::Ended);
@@ -385,7 +372,6 @@ impl Tables {
                 self.ended.push_back(registration.clone());
                 continue;
             }
-            self.final_quantiles.remove(&registration.id());
             for labels in registration.labels() {
                 self.remove(registration, labels);
             }

@@ -83,7 +83,7 @@ pub(super) fn is_sample_of_distribution(layout: &Layout, family: &FamilyLayout) 
     };
     match suffix {
         "sum" => is_summary_sum(family),
-        "count" => is_counts() && (has_bounds() || is_summary()),
+        "count" => is_recorded_summary(family) || is_counts() && (has_bounds() || is_summary()),
         "bucket" => is_counts() && has_bounds(),
         _ => false,
     }
@@ -103,6 +103,11 @@ pub(super) fn has_any_label(family: &FamilyLayout, labels: &[&str]) -> bool {
     let has_label =
         |series: &SeriesLayout| series.labels.iter().any(|(name, _)| labels.contains(&&**name));
     !labels.is_empty() && family.series.iter().any(has_label)
+}
+
+fn is_recorded_summary(family: &FamilyLayout) -> bool {
+    let first = family.series.iter().next();
+    first.is_some_and(|series| matches!(series.source.storage(), ValueSource::Summary(..)))
 }
 
 fn is_external(family: &FamilyLayout) -> bool {

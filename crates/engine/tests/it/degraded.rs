@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 use tachometer::limits::{DEGRADATION_QUIET, DEGRADATION_RELAPSE};
-use tachometer::{Counter, Engine, FamilyOf, ManualClock, Metrics, Registry, SummaryFamily};
+use tachometer::{Counter, Engine, FamilyOf, ManualClock, Metrics, Registry, Summary};
 use tachometer_engine::diagnostics::{Level, Part, registry_condition};
 use tachometer_engine::runtime::EngineExt as _;
 use test_support::process::isolated_stderr;
@@ -177,7 +177,7 @@ fn a_full_summary_is_advised_only_settings_that_it_has() {
     struct Store {
         /// Rows.
         #[metrics(labels = ["shard"], limit = 1)]
-        rows: SummaryFamily<u8>,
+        rows: FamilyOf<Summary, u8>,
     }
     // The summary is the only metric of its process.
     run_isolated(|| {

@@ -1,8 +1,10 @@
 //! Summaries: their quantiles, their window, and their lines in the text format.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
-use tachometer::{ManualClock, Registry, SummarySettings};
-use tachometer_engine::adapter::Summaries;
+use tachometer::{FamilyOf, ManualClock, Registry, Summary, SummarySettings};
+use tachometer_engine::adapter::like_exporter;
+use test_support::random::Random;
 use test_support::{manual_engine, manual_engine_with_clock, render_text};
 
 #[test]
@@ -96,28 +98,11 @@ fn a_value_recorded_zero_times_is_neither_the_minimum_nor_the_maximum() {
 }
 
 #[test]
-fn a_conflict_names_the_setting_that_differs() {
-    let registry = Registry::new();
-    // `like_exporter` selects the behaviour of `metrics-exporter-prometheus`.
-    let register = |like_exporter, expire_after| {
-        let settings = SummarySettings::new();
-        Summaries::register(&registry, "size", "Size.", settings, like_exporter, expire_after)
-    };
-    register(false, None).unwrap();
-    let error = register(true, None).unwrap_err().to_string();
-    assert_eq!(error.matches("metrics-exporter-prometheus").count(), 1, "{error}");
-    let error = register(false, Some(Duration::from_secs(7))).unwrap_err().to_string();
-    assert_eq!(error.matches("expires after 7s").count(), 1, "{error}");
-}
-
-#[test]
 fn quantiles_use_the_nearest_rank_unless_they_follow_the_exporter() {
     let registry = Registry::new();
     let settings = SummarySettings::new().quantiles(&[0.0, 0.5, 0.51, 0.999]);
-    for (name, like_exporter) in [("native", false), ("ported", true)] {
-        let family =
-            Summaries::register(&registry, name, "", settings.clone(), like_exporter, None);
-        let (summary, _) = family.unwrap().series(Vec::new(), 1).unwrap().unwrap();
+    for (name, settings) in [("native", settings.clone()), ("ported", like_exporter(settings))] {
+        let summary = registry.summary(name, "", settings).unwrap();
         assert!(summary.record(1.0) && summary.record(100.0));
     }
     let now = manual_engine(&registry).refresh();
@@ -126,4 +111,84 @@ fn quantiles_use_the_nearest_rank_unless_they_follow_the_exporter() {
     };
     assert_eq!(quantiles("native"), [1.0, 1.0, 100.0, 100.0]);
     assert_eq!(quantiles("ported"), [1.0; 4]);
+}
+
+#[test]
+fn the_series_of_a_family_agree_with_plain_lists_while_they_come_and_go() {
+    const QUANTILES: [f64; 5] = [0.0, 0.1, 0.5, 0.99, 1.0];
+    for seed in 0..40 {
+        let (registry, mut random) = (Registry::new(), Random::new(seed));
+        let engine = manual_engine(&registry);
+        let metric = registry.metric("skew", "Skew.").keys(["peer"]);
+        let metric = metric.quantiles(SummarySettings::new().quantiles(&QUANTILES));
+        let family: FamilyOf<Summary, u64> = metric.family_of().unwrap();
+        let mut lists = BTreeMap::<u64, Vec<f64>>::new();
+        for _ in 0..12 {
+            for _ in 0..random.below(40) {
+                let scale =
+                    [1e-15, 1e-3, 1.0, 1e12, -1.0, 0.0][random.below(1 + seed % 6) as usize];
+                let (peer, value) = (random.below(4), scale * (1 + random.magnitude(20)) as f64);
+                match random.below(2) {
+                    0 => assert!(family.at(peer).record(value)),
+                    _ => assert!(family.handle(peer).record(value)),
+                }
+                lists.entry(peer).or_default().push(value);
+            }
+            // A removed series has its final values in one more snapshot.
+            let removed = random.below(8);
+            family.remove(removed);
+            let now = engine.refresh();
+            assert_eq!(now.len(), lists.len() * (QUANTILES.len() + 2), "seed {seed}");
+            for (peer, list) in &mut lists {
+                list.sort_by(f64::total_cmp);
+                let peer = ("peer", &*peer.to_string());
+                assert_eq!(now.counter_with("skew_count", &[peer]), Ok(list.len() as u64));
+                for q in QUANTILES {
+                    let expected = list[((q * list.len() as f64).ceil() as usize).max(1) - 1];
+                    let actual = now.gauge_with("skew", &[peer, ("quantile", &q.to_string())]);
+                    let error = (actual.unwrap() - expected).abs();
+                    assert!(error <= 0.006 * expected.abs(), "{q} of {list:?}, seed {seed}");
+                }
+            }
+            lists.remove(&removed);
+        }
+    }
+}
+
+#[test]
+fn a_summary_is_part_of_the_consistent_cut() {
+    let registry = Registry::new();
+    let summary = registry.summary("size", "Size.", SummarySettings::new()).unwrap();
+    let batches = registry.counter("batches_total", "Batches.").unwrap();
+    let engine = manual_engine(&registry);
+    std::thread::scope(|scope| {
+        let writer = scope.spawn(|| {
+            for n in 1..=50_000 {
+                let _group = tachometer::group();
+                summary.record(n.into());
+                batches.inc();
+            }
+        });
+        while !writer.is_finished() {
+            let now = engine.refresh();
+            let count = now.counter("batches_total").unwrap();
+            if now.is_complete() && count > 0 {
+                assert_eq!(now.counter("size_count"), Ok(count));
+                assert_eq!(now.gauge("size_sum"), Ok((count * (count + 1) / 2) as f64));
+                assert_eq!(now.gauge_with("size", &[("quantile", "1")]), Ok(count as f64));
+            }
+        }
+    });
+}
+
+#[test]
+fn no_other_metric_can_have_the_name_of_a_part() {
+    let registry = Registry::new();
+    let summary = |name| registry.summary(name, "", SummarySettings::new());
+    summary("wait").unwrap();
+    summary("size_sum").unwrap();
+    assert!(summary("wait_count").is_err() && summary("size").is_err());
+    assert!(registry.gauge("wait_sum", "").is_err() && registry.histogram("size", "").is_err());
+    assert!(registry.metric("lag", "").label("quantile", "a").summary().is_err());
+    assert!(registry.metric("lag", "").label("le", "a").summary().is_ok());
 }

@@ -84,7 +84,7 @@ pub const REJECTED_RECORDS: &str = "tachometer_rejected_records_total";
 ///   final value. Updates of the new series appear in a later one, even if they are part of a group.
 /// - Callback gauges, peak gauges, and the engine's own overflow and loss counters are read after
 ///   the other series, so they can be newer.
-/// - Summaries, and values from a source, a custom collector, an included registry or a
+/// - Values from a source, a custom collector, an included registry or a
 ///   `before_snapshots` callback, are read before the other series, so they can be older. That
 ///   includes the gauges of `Operations`.
 /// - A series of a `prometheus` package that was created when the process was short of slots can

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 use tachometer::{ClientLibrary, Engine, Listener, Metrics as _, Registry};
-use tachometer::{Counter, FamilyOf, Gauge, IntHistogram, SummaryFamily};
+use tachometer::{Counter, FamilyOf, Gauge, IntHistogram, Summary};
 
 #[derive(tachometer::Labels)]
 struct Request<'a> {
@@ -19,7 +19,7 @@ struct IngressMetrics {
     connections: Gauge,
     /// Duration of a request.
     #[metrics(labels = ["rpc_service"])]
-    duration_seconds: SummaryFamily<String>,
+    duration_seconds: FamilyOf<Summary, String>,
     /// Size of a body.
     #[metrics(buckets = [1e3, 1e6])] // from `set_buckets_for_metric`
     body_bytes: IntHistogram,

@@ -3,8 +3,7 @@
 use crate::unused_globals::link_global;
 use crate::{assert_has, assert_logs, samples};
 use renamed::{
-    Counter, Labels, ManualClock, Metrics, PeakGauge, Registry, Summary, SummaryFamily, Unit,
-    Unregister,
+    Counter, FamilyOf, Labels, ManualClock, Metrics, PeakGauge, Registry, Summary, Unit, Unregister,
 };
 use std::time::Duration;
 use test_support::{manual_engine, manual_engine_with_clock};
@@ -21,7 +20,7 @@ struct Store {
     #[metrics(unit = Unit::Seconds, quantiles = [0.0, 1.0], window = Duration::from_secs(3))]
     flush: Summary,
     #[metrics(quantiles = [1.0], limit = 2)]
-    rows: SummaryFamily<Query<'static>>,
+    rows: FamilyOf<Summary, Query<'static>>,
     queued: PeakGauge,
 }
 

@@ -5,16 +5,15 @@ use crate::record::float::series::{FloatHandle, FloatSeries};
 use crate::record::handle::RawHandle;
 use crate::registry::SlotGuard;
 use crate::{
-    Counter, FloatCounter, FloatHistogram, Gauge, Histogram, IntGauge, IntHistogram, Kind, Timing,
-    UpDownCounter,
+    Counter, FloatCounter, FloatHistogram, Gauge, Histogram, IntGauge, IntHistogram, Kind, Summary,
+    Timing, UpDownCounter,
 };
 use tachometer_kernel::slots::SINK;
 
 /// A handle that a family can contain. Other crates cannot name this trait, which seals it.
 #[diagnostic::on_unimplemented(
     message = "a family cannot contain `{Self}`",
-    note = "write the handle first and the labels second, as in `FamilyOf<Counter, MyLabels>`",
-    note = "a family of summaries is a `SummaryFamily<MyLabels>`"
+    note = "write the handle first and the labels second, as in `FamilyOf<Counter, MyLabels>`"
 )]
 pub trait Element: Sized + 'static {
     const SERIES_KIND: Kind;
@@ -87,4 +86,5 @@ elements! {
     FloatCounter: FloatCounter, |series| FloatCounter { raw: series.into_float_counter() };
     FloatHistogram: FloatHistogram, |series| FloatHistogram(series.into_float());
     IntHistogram: FloatHistogram IS_WHOLE, |series| IntHistogram(series.into_float());
+    Summary: Summary, |series| Summary(series.into_float());
 }

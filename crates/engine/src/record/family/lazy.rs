@@ -202,7 +202,10 @@ impl LazyFamily {
                 return table.clone();
             }
             let mut options = self.options;
-            let kind = self.family_type.kind(&mut options);
+            let kind = match self.family_type.kind(&mut options) {
+                Kind::Summary => Kind::FloatHistogram,
+                kind => kind,
+            };
             let definition = Definition::new(self.name, self.help, kind, options.unit);
             let (keys, register) = (self.keys, || self.register_globally());
             SeriesTable::new(DynamicFamily::register_static(&definition, keys, options, &register))

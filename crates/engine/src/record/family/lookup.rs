@@ -12,8 +12,8 @@ use crate::record::timer::TimerTarget;
 use crate::registry::dynamic::key::Packed;
 use crate::registry::dynamic::{Format, hash_of};
 use crate::{
-    Counter, FloatCounter, FloatHistogram, Gauge, Histogram, IntGauge, IntHistogram, Timing,
-    UpDownCounter,
+    Counter, FloatCounter, FloatHistogram, Gauge, Histogram, IntGauge, IntHistogram, Summary,
+    Timing, UpDownCounter,
 };
 use std::fmt;
 use std::marker::PhantomData;
@@ -123,6 +123,10 @@ impl<L: Labels> LookupOf<'_, FloatCounter, L> {
 
 impl<L: Labels> LookupOf<'_, IntHistogram, L> {
     int_histogram_methods!([]);
+}
+
+impl<L: Labels> LookupOf<'_, Summary, L> {
+    summary_methods!([]);
 }
 
 impl<L: Labels> LookupOf<'_, Histogram, L> {

@@ -163,7 +163,9 @@ impl<M: Element, K: Key> Record for Search<'_, M, K> {
             Kind::Histogram => {
                 self.table.map_or(nanoseconds, |table| Storage::Hdr(table.family.scale))
             }
-            Kind::FloatHistogram => buckets().map_or(Storage::Scalar, Storage::Exact),
+            Kind::FloatHistogram | Kind::Summary => {
+                buckets().map_or(Storage::Scalar, Storage::Exact)
+            }
             _ => Storage::Scalar,
         }
     }

@@ -116,6 +116,12 @@ impl Observation {
         Observation { buckets, value, estimate, rounded: Some(nanos), n }
     }
 
+    /// Whether the HDR buckets can hold the value.
+    #[inline(always)]
+    pub(crate) fn fits_hdr_buckets(&self) -> bool {
+        self.rounded.is_some()
+    }
+
     /// Returns the offset of the value's bucket from the first slot, and the value for the HDR
     /// histogram at `place`.
     #[inline(always)]

@@ -36,7 +36,7 @@ impl FloatSeries {
     }
 
     /// Returns the series of a float histogram that was just registered.
-    pub(super) fn of(guard: SlotGuard) -> FloatSeries {
+    pub(crate) fn of(guard: SlotGuard) -> FloatSeries {
         let buckets = ExactBuckets::of(guard.definition());
         FloatSeries::new(guard, Some(buckets))
     }
@@ -142,7 +142,7 @@ impl FloatHandle {
 
     /// Returns the series, and registers a `static` if necessary.
     #[inline(always)]
-    pub(super) fn series(&self) -> &FloatSeries {
+    pub(crate) fn series(&self) -> &FloatSeries {
         match self.0.get() {
             Some(series) => series,
             None => self.bind(),

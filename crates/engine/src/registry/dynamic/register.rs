@@ -23,6 +23,7 @@ use tachometer_kernel::table::Table;
 use tachometer_model::definition::{DefinitionExt as _, explicit_definition};
 use tachometer_model::durations::DurationScale;
 use tachometer_model::layout::Labels;
+use tachometer_model::summary::{self, SummarySettings};
 
 impl Options {
     /// Returns the definition of the metric `name`, with the defaults of `registry` applied.
@@ -34,6 +35,15 @@ impl Options {
         help: impl Into<String>,
     ) -> Definition {
         let (name, help) = (name.into(), help.into());
+        if kind == Kind::Summary {
+            let precision = registry.precision_of(Kind::Histogram, &name, self.precision);
+            let buckets = match self.buckets {
+                Buckets::Summary(_) => self.buckets,
+                _ => summary::summary_buckets(SummarySettings::new()),
+            };
+            let (kind, unit) = (Kind::FloatHistogram, summary::UNIT);
+            return Definition { name, help, kind, unit, precision, buckets };
+        }
         // Explicit bounds follow the settings of a float histogram, which they are exported as.
         let is_explicit = kind == Kind::Histogram && matches!(self.buckets, Buckets::Explicit(_));
         let exported_kind = if is_explicit { Kind::FloatHistogram } else { kind };

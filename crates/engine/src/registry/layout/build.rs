@@ -12,8 +12,8 @@
 //! A build cannot overlap an update of external series or the expiry of idle series, because each
 //! of these operations holds [`locks::cutter`](tachometer_kernel::locks::cutter).
 
+use super::summaries::{Family, ScopedSeries, expand_edits, expand_families};
 use super::update::apply_edits;
-use crate::Definition;
 use crate::registry::RegistryInner;
 use crate::registry::scan::{Cursor, Progress, entries_after};
 use crate::registry::series_labels::{Labelled as _, SeriesLabels};
@@ -55,7 +55,8 @@ pub(crate) fn current_layout(
         drop(tables);
         if let Some((base_id, edits)) = log
             && base_id == last.id
-            && let Some(next) = apply_edits(last, next, &edits, constant_labels, created_at)
+            && let Some(next) =
+                apply_edits(last, next, &expand_edits(edits, last), constant_labels, created_at)
         {
             return Arc::new(next);
         }
@@ -65,9 +66,6 @@ pub(crate) fn current_layout(
     while reader.step() {}
     Arc::new(reader.finish(constant_labels, previous))
 }
-
-/// A pair: the labels of a series' scope, and the series itself without those labels.
-type ScopedSeries = (Option<Labels>, SeriesLayout);
 
 /// Copies the series that a registry had when the reader was created.
 struct Reader<'a> {
@@ -81,7 +79,7 @@ struct Reader<'a> {
     /// The starts of the counters that copy a total, by the ID of their registration.
     copied_starts: HashMap<u64, CopiedStarts>,
     /// The families copied so far. Some may be empty.
-    families: Vec<(Arc<Definition>, Vec<ScopedSeries>)>,
+    families: Vec<Family>,
     /// The position in the family that is being copied, and whether that family is a histogram that
     /// has recorded a duration. `None` between families.
     current: Option<(Cursor, bool)>,
@@ -161,8 +159,8 @@ impl<'a> Reader<'a> {
     fn finish(self, constant_labels: &Labels, previous: &Layout) -> Layout {
         let mut layout = self.layout;
         let mut constants = ConstantLabels::new(constant_labels);
-        for (definition, series) in self.families.into_iter().filter(|family| !family.1.is_empty())
-        {
+        let families = expand_families(self.families);
+        for (definition, series) in families.into_iter().filter(|family| !family.1.is_empty()) {
             let mut series = with_all_labels(series, &mut constants);
             if let Some(previous) = previous.family(&definition.name) {
                 carry_over_creation_times(&mut series, &previous.series);
