@@ -11,7 +11,7 @@
 //! The tables use these terms:
 //!
 //! - A *family* is a metric with one series for each set of label values. Its *overflow series*,
-//!   which has the label `overflow="true"`, takes the updates for label values beyond its limits.
+//!   which have the label `overflow="true"`, take the updates for label values beyond its limits.
 //! - A *group* in the first table is a set of updates that [`group`](fn@crate::group) puts into one
 //!   snapshot.
 //! - A *cut* is the step of a snapshot that reads a consistent state from all threads.
@@ -30,7 +30,9 @@
 //! | 1,024 removals from a family with an expiry, while a stopwatch of a lookup runs | If the stopwatch's series has expired, it is taken to have been removed, and nothing is recorded. Since it may really have been removed, monitoring does not count as degraded. | The log |
 //! | [`BATCH_VALUES`] per [`record_all`](crate::Histogram::record_all) | The remaining values may appear in a later snapshot. | – |
 //! | The system has no memory for a histogram's buckets | The observation is lost. | `tachometer_lost_records_total` |
-//! | [`DEFAULT_FAMILY_LIMIT`] series per family | Further label sets share the series `overflow="true"`. | `tachometer_overflow_series_records_total` |
+//! | [`DEFAULT_FAMILY_LIMIT`] series per family, or [`DEFAULT_FAMILY_LABEL_BYTES`] of label values under that limit | Further label sets share series with `overflow="true"`, which keep the labels that are enums or booleans. Gauges and the totals of `advance_to` are dropped. | `tachometer_overflow_series_records_total` |
+//! | [`LARGE_FAMILY_SERIES`] in a family with the default limit | The family keeps growing. | A log line, which names the label with the most values |
+//! | [`MAX_OVERFLOW_SERIES`] that keep labels, per family | Further updates go to an overflow series that keeps no label. | `tachometer_overflow_series_records_total` |
 //! | [`MAX_FAMILY_LIMIT`] and [`MAX_SAMPLE_EVERY`] in a registry's settings | The settings are rejected. A sampler uses the limit instead. | An error |
 //! | [`MAX_LABELS`], [`MAX_NAME_BYTES`], [`MAX_HELP_BYTES`] | Registration fails. | An error |
 //! | [`MAX_BUCKETS`], or [`MAX_ADAPTER_BUCKETS`] in an adapter | Registration fails. | An error |
@@ -48,8 +50,8 @@
 //! | The system clock is behind by more than [`CLOCK_SLEW`] | The engine's time steps back, because catching up by running 0.1% slower would take too long. | `tachometer_clock_off_seconds` |
 //! | [`METRICS_THREAD_HANDLES`] cached per thread (`metrics` feature) | The macro looks the handle up in the recorder's table, which is slower. | – |
 //! | 10,000 expired counters that were set with `absolute` (`metrics` feature) | The oldest total is forgotten, so that counter's next value is a baseline. | The log |
-//! | An adapter's limit of series per metric, by default [`DEFAULT_FAMILY_LIMIT`] | Further label sets share the series `overflow="true"`, or are dropped if they are observed by a callback. | `tachometer_facade_refused_total{reason="limit"}` |
-//! | A fifth of the family limit for the routes of an `HttpLayer` that have only had 4xx responses | Such requests to further routes have `route="other"`. | A log line |
+//! | An adapter's limit of series per metric, by default [`DEFAULT_FAMILY_LIMIT`] | Further label sets share the series `overflow="true"`, or are dropped if they are gauges, totals, or observed by a callback. | `tachometer_facade_refused_total{reason="limit"}` |
+//! | [`MAX_MISTAKEN_ROUTES`], or a fifth of the family limit if that is less, for the routes of an `HttpLayer` that have only had 4xx responses | Such requests to further routes have `route="other"`. | A log line |
 //! | The capacity of an [`Operations`](crate::Operations), or 32 operations of one kind in a Raft node | Further operations are counted, but their age is unknown. | The log, and a count above the capacity |
 //! | [`MAX_STAGES`] of an operation | [`Stages::with_timing`](crate::Stages::with_timing) fails. | An error |
 //! | [`SLOWEST_OPERATIONS`] per metric and snapshot | Faster operations are only recorded in the metrics. | – |

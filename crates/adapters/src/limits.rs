@@ -10,3 +10,6 @@ pub const METRICS_THREAD_HANDLES: usize = 2_048;
 /// too high, and at most an eighth too low. Under load it can be another 16 ms too low, or more if
 /// snapshots are over a second apart.
 pub const MAX_OPENRAFT_MARKS: usize = 512;
+/// The most routes of an `HttpLayer` that get series although they have only had 4xx responses.
+/// Clients can choose such routes, so this is far below the limit of a family.
+pub const MAX_MISTAKEN_ROUTES: usize = 200;

@@ -72,7 +72,8 @@
 //! - `value`: a value that a histogram cannot hold because it is negative, infinite, NaN or too
 //!   large.
 //! - `limit`: a request for a series beyond the metric's [limit](Recorder::limit). The series
-//!   `overflow="true"` is used instead.
+//!   `overflow="true"` is used instead. The values of gauges and of `absolute` do not add up, so
+//!   they are dropped.
 //!
 //! # Cost
 //!
@@ -97,7 +98,7 @@ mod versions;
 pub use compat::{Matcher, PrometheusCompat};
 
 use super::cache::Cache;
-use super::registrar::{Labels, NativeMetric, Registrar};
+use super::registrar::{BeyondLimit, Labels, NativeMetric, Registrar};
 use descriptions::Descriptions;
 use handle::{Handle, RefusedHandle};
 use key::{AnyKey, Key};
@@ -334,7 +335,7 @@ impl Recorder {
 
 impl SeriesStore {
     /// Finds or creates the handle of `key`. The `bool` is `true` if the metric is at its series
-    /// limit, so that the handle belongs to the shared series `overflow="true"`.
+    /// limit, so that the handle belongs to a series that other keys share.
     fn find_or_register<M: NativeMetric>(
         &self,
         store: &HandleStore<M>,
@@ -357,8 +358,9 @@ impl SeriesStore {
             return Some((store.cached_stripe(stored), false));
         }
 
+        let (name, labels, beyond_limit) = (key.name(), key.labels(), BeyondLimit::of(M::KIND));
         let resolved =
-            self.registrar.find_or_register_slot(M::KIND, key.name(), key.labels(), bounds)?;
+            self.registrar.find_or_register_slot(M::KIND, name, labels, bounds, beyond_limit)?;
         let is_overflow = resolved.is_overflow;
         let key = key.retained().into_any();
         let handle = Handle::new(key, resolved, self.registrar.clone(), self.needs_sweep.clone());

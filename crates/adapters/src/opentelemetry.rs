@@ -47,7 +47,8 @@
 //! collide, the second gets a hash suffix. The meter's name does not become a label. Instrument
 //! names are case-insensitive, and instruments with the same name are one metric.
 //!
-//! Series beyond the [limit](MeterProvider::limit) share the series `overflow="true"`.
+//! Series beyond the [limit](MeterProvider::limit) share the series `overflow="true"`. Those of
+//! gauges and of observable instruments are dropped instead.
 //! `tachometer_facade_refused_total{facade="opentelemetry"}` counts the updates that could not be
 //! recorded, by reason.
 //!

@@ -21,8 +21,8 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use tachometer_engine::adapter::{
-    SlotGuard, Watch, attached, configured_family_limit, register_slot, scope_without_overridden,
-    unbind,
+    FamilySize, SlotGuard, Watch, attached, configured_family_limit, register_slot,
+    scope_without_overridden, unbind,
 };
 use tachometer_engine::columns::is_histogram;
 use tachometer_engine::diagnostics::{Level, log_message};
@@ -79,6 +79,8 @@ pub(crate) struct Registrar {
     /// Whether names are case-insensitive, as in OpenTelemetry.
     ignores_case: bool,
     pub(crate) refused: RefusalCounters,
+    /// Has the series that takes the updates which are [dropped](BeyondLimit::Drop).
+    unexported: Registry,
     /// Shared by all instances of the adapter in one scope of the registry, so that they agree on
     /// names and count the same series.
     table: Arc<ForkLock<Table>>,
@@ -100,7 +102,41 @@ struct Table {
     /// The exported names that are in use.
     exported_names: HashSet<String>,
     /// The label sets of each metric that count towards the metric's series limit.
-    series: HashMap<String, HashMap<Arc<LabelSlice>, CountedSeries>>,
+    series: HashMap<String, MetricSeries>,
+}
+
+/// The series that count towards the limit of one metric.
+#[derive(Debug, Default)]
+struct MetricSeries {
+    by_labels: HashMap<Arc<LabelSlice>, CountedSeries>,
+    size: FamilySize,
+}
+
+impl MetricSeries {
+    fn has_slot(&self, labels: &LabelSlice, slot: usize) -> bool {
+        self.by_labels.get(labels).is_some_and(|counted| counted.slot == slot)
+    }
+
+    /// Returns whether there was such a series.
+    fn remove(&mut self, labels: &LabelSlice) -> bool {
+        self.by_labels.remove(labels).inspect(|_| self.size.remove(labels)).is_some()
+    }
+}
+
+/// What becomes of the updates for label sets beyond a metric's limit.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum BeyondLimit {
+    /// They add up in the series `overflow="true"`.
+    Overflow,
+    /// They are dropped, because they would overwrite each other.
+    Drop,
+}
+
+impl BeyondLimit {
+    /// Returns the rule for a metric of `kind`, which may be set if it is a gauge.
+    pub(crate) const fn of(kind: Kind) -> BeyondLimit {
+        if matches!(kind, Kind::Gauge) { BeyondLimit::Drop } else { BeyondLimit::Overflow }
+    }
 }
 
 /// A series that counts towards its metric's limit until it expires or is unregistered.
@@ -143,7 +179,7 @@ pub(crate) struct ResolvedSeries<M> {
     pub(crate) metric: M,
     pub(crate) slot: SlotGuard,
     pub(crate) conversion: Conversion,
-    /// Whether this is the series `overflow="true"`, which all label sets beyond the metric's limit
+    /// Whether this is the series that all label sets [beyond the metric's limit](BeyondLimit)
     /// share. It must not be cached, because it does not belong to one label set.
     pub(crate) is_overflow: bool,
     /// Whether this lookup created the series.
@@ -161,6 +197,7 @@ impl Registrar {
             uses_exporter_names: AtomicBool::new(false),
             ignores_case: adapter == "opentelemetry",
             refused: RefusalCounters::new(registry, adapter)?,
+            unexported: Registry::new(),
             table: attached(registry, adapter, ForkLock::default),
         })
     }
@@ -269,9 +306,10 @@ impl Registrar {
         &self,
         name: &str,
         labels: impl Iterator<Item = (&'a str, &'a str)>,
+        beyond_limit: BeyondLimit,
     ) -> Option<ResolvedSeries<M>> {
         let ResolvedSeries { metric: (), slot, conversion, is_overflow, is_new } =
-            self.find_or_register_slot(M::KIND, name, labels, None)?;
+            self.find_or_register_slot(M::KIND, name, labels, None, beyond_limit)?;
         let metric = M::from_slot(slot.clone())?;
         Some(ResolvedSeries { metric, slot, conversion, is_overflow, is_new })
     }
@@ -284,6 +322,7 @@ impl Registrar {
         name: &str,
         labels: impl Iterator<Item = (&'a str, &'a str)>,
         bounds: Option<&[f64]>,
+        beyond_limit: BeyondLimit,
     ) -> Option<ResolvedSeries<()>> {
         let registry = self.registry.upgrade()?;
         let key = self.normalized_name(name);
@@ -292,8 +331,21 @@ impl Registrar {
         let info = table.find_or_derive(kind, name, &key)?;
         let labels = self.sanitized_labels(kind, labels);
         let series = table.series.get(&key);
-        let is_existing = series.is_some_and(|series| series.contains_key(&labels[..]));
-        let is_overflow = !is_existing && series.map_or(0, HashMap::len) >= self.limit();
+        let is_existing = series.is_some_and(|series| series.by_labels.contains_key(&labels[..]));
+        let is_overflow = !is_existing
+            && series.map_or(&FamilySize::default(), |series| &series.size).is_full(self.limit());
+        if is_overflow && beyond_limit == BeyondLimit::Drop {
+            self.refused.limit.inc();
+            let slot = register_slot(self.unexported.metric("dropped", ""), kind).ok()?;
+            let conversion = info.conversion;
+            return Some(ResolvedSeries {
+                metric: (),
+                slot,
+                conversion,
+                is_overflow,
+                is_new: false,
+            });
+        }
 
         let unit = if kind == Kind::Histogram { info.conversion.unit } else { Unit::None };
         let labels = if is_overflow { overflow_labels() } else { labels };
@@ -323,22 +375,27 @@ impl Registrar {
         guard: &SlotGuard,
     ) -> bool {
         let (series, slot) = (table.series.entry(key.clone()).or_default(), guard.slot());
-        if series.get(&labels[..]).is_some_and(|counted| counted.slot == slot) {
+        if series.has_slot(&labels, slot) {
             return false;
         }
         let labels: Arc<LabelSlice> = labels.into();
         let (table, ended_labels) = (Arc::downgrade(&self.table), labels.clone());
+        let name = key.clone();
         // The metric keeps its name and unit, which handles that outlive the series rely on.
         let watch = guard.on_unregister(move || {
             if let Some(table) = table.upgrade()
                 && let Some(series) = table.lock().series.get_mut(&key)
-                && series.get(&ended_labels).is_some_and(|counted| counted.slot == slot)
+                && series.has_slot(&ended_labels, slot)
             {
                 series.remove(&ended_labels);
             }
         });
         let Some(watch) = watch else { return false };
-        series.insert(labels, CountedSeries { slot, _watch: watch });
+        series.remove(&labels);
+        series.size.add(&labels);
+        series.by_labels.insert(labels, CountedSeries { slot, _watch: watch });
+        let mut all_labels = series.by_labels.keys().map(|labels| &**labels);
+        series.size.warn_if_large(&name, self.limit(), &mut all_labels);
         true
     }
 
@@ -374,7 +431,7 @@ impl Registrar {
         let labels = self.sanitized_labels(info.kind, labels);
         let scope = scope_without_overridden(&registry, &labels);
         let is_removed = unbind(&scope, &info.exported_name, info.kind, labels.clone(), slot);
-        if is_removed && label_sets.remove(&labels[..]).is_some() && label_sets.is_empty() {
+        if is_removed && label_sets.remove(&labels) && label_sets.by_labels.is_empty() {
             // Frees the name, so that short-lived names do not accumulate.
             exported_names.remove(&info.exported_name);
             metrics.remove(&key);

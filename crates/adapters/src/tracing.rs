@@ -77,6 +77,7 @@ mod span_state;
 
 use super::TraceContext;
 use super::cache::HASHER;
+use super::registrar::BeyondLimit::Overflow;
 use super::registrar::{Conversion, Registrar};
 use super::series_cache::{EndFlag, SeriesCache};
 use ancestry::Ancestry;
@@ -321,9 +322,10 @@ impl MetricsLayer {
             let fields = fields.map(|(name, value)| (name.as_str(), value.as_str()));
             let labels = [("span", state.key.name), ("target", state.key.target)];
             let labels = labels.into_iter().chain(fields);
-            let total = self.registrar.find_or_register(DURATION_METRIC, labels.clone())?;
+            let total =
+                self.registrar.find_or_register(DURATION_METRIC, labels.clone(), Overflow)?;
             let busy = if self.settings.busy {
-                self.registrar.find_or_register(BUSY_METRIC, labels)
+                self.registrar.find_or_register(BUSY_METRIC, labels, Overflow)
             } else {
                 None
             };
@@ -438,8 +440,11 @@ impl MetricsLayer {
     fn count_by_target(&self, level: Level, target: &str) {
         let create = || {
             let labels = [("level", LEVELS[level_index(level)]), ("target", target)];
-            let resolved =
-                self.registrar.find_or_register::<Counter>(EVENTS_METRIC, labels.into_iter())?;
+            let resolved = self.registrar.find_or_register::<Counter>(
+                EVENTS_METRIC,
+                labels.into_iter(),
+                Overflow,
+            )?;
             let may_cache = self.registrar.may_cache(&resolved, self.events.len());
             Some((resolved.metric, may_cache.then(|| (level, target.into())), vec![resolved.slot]))
         };

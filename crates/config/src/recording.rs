@@ -23,7 +23,7 @@ settings! {
         /// over a prefix, and a longer prefix over a shorter one.
         pub precision: BTreeMap<String, Figures>,
         /// The maximum number of series in a family (a metric with variable labels) that does not
-        /// set its own limit. Further label values share one overflow series.
+        /// set its own limit. Further label values share overflow series, or are dropped for a gauge.
         pub family_limit: usize = DEFAULT_FAMILY_LIMIT,
         /// The sampling interval for events that are too frequent to measure individually: one in
         /// this many is measured. This affects only code that uses the configured sampler.

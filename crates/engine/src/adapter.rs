@@ -18,7 +18,7 @@ pub use crate::record::current_trace::{
 };
 pub use crate::record::family::kept::Kept;
 pub use crate::record::family::lookup::record_duration_with_exemplar;
-pub use crate::record::family::of::origin_of;
+pub use crate::record::family::of::{keep_in_overflow, origin_of};
 pub use crate::record::lease::{Lease, LeasedBuckets};
 pub use crate::record::outlet::{CounterOutlet, HistogramOutlet};
 pub use crate::record::stages::list_if_slow;
@@ -31,6 +31,7 @@ pub use crate::registry::collectors::{
 };
 pub use crate::registry::combinations::{combinations_of, declare_combination};
 pub use crate::registry::configure::{configured_buckets, configured_family_limit};
+pub use crate::registry::dynamic::size::FamilySize;
 pub use crate::registry::expiry::{add_sweeper, unbind};
 pub use crate::registry::giving_way::giving_way;
 pub use crate::registry::idle::{ExpiryAction, IdleState, Sweep, SweepContext};

@@ -13,7 +13,13 @@ pub use tachometer_model::limits::*;
 /// The maximum number of labels on one series, including constant labels.
 pub const MAX_LABELS: usize = 32;
 /// The default limit on the number of series in a family.
-pub const DEFAULT_FAMILY_LIMIT: usize = 1_000;
+pub const DEFAULT_FAMILY_LIMIT: usize = 50_000;
+/// A family with the default limit is also full once its label values have this many bytes.
+pub const DEFAULT_FAMILY_LABEL_BYTES: usize = 256 * DEFAULT_FAMILY_LIMIT;
+/// A family with the default limit logs a warning when it reaches this many series.
+pub const LARGE_FAMILY_SERIES: usize = 1_000;
+/// The maximum number of a family's overflow series that keep some of its labels.
+pub const MAX_OVERFLOW_SERIES: usize = 1_000;
 /// The highest limit that [`RegistrySettings`](crate::RegistrySettings) can give to all families.
 pub const MAX_FAMILY_LIMIT: usize = 1 << 17;
 /// The largest N for sampling one event in N.

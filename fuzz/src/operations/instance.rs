@@ -197,8 +197,13 @@ impl Instance {
         self.generation += 1;
         assert_eq!(snapshot.generation(), self.generation, "generation");
         assert_eq!(snapshot.elapsed(), self.elapsed, "elapsed");
-        assert_eq!(snapshot.len(), self.series.len(), "number of series");
-        for ((key, expected), actual) in self.series.iter_mut().zip(snapshot.series()) {
+        let is_refused = |key: &Key, value: &Value| {
+            matches!(value, Value::Gauge(_)) && key.1.iter().any(|(name, _)| name == "overflow")
+        };
+        let exported = self.series.iter_mut().filter(|(key, value)| !is_refused(key, value));
+        let exported = Vec::from_iter(exported);
+        assert_eq!(snapshot.len(), exported.len(), "number of series");
+        for ((key, expected), actual) in exported.into_iter().zip(snapshot.series()) {
             assert_eq!((&*actual.definition.name, actual.labels), (&*key.0, &*key.1), "series");
             expected.check(key, actual.value);
             if self.extremes_are_known {

@@ -15,7 +15,7 @@
 //! is not reused before that update has ended.
 
 use super::key::AnyKey;
-use crate::registrar::{Conversion, NativeMetric, Registrar, ResolvedSeries};
+use crate::registrar::{BeyondLimit, Conversion, NativeMetric, Registrar, ResolvedSeries};
 use std::fmt;
 use std::marker::PhantomData;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -43,6 +43,8 @@ pub(super) struct Handle<M> {
     max_absolute: AtomicU64,
     /// Whether `absolute` was ever called.
     is_absolute: AtomicBool,
+    /// Whether the series is shared by all keys beyond the limit. Relaxed: it guards no other data.
+    is_overflow: AtomicBool,
     registrar: Arc<Registrar>,
     pub(super) key: AnyKey,
     registration: ForkLock<Registration>,
@@ -108,6 +110,7 @@ impl<M: NativeMetric> Handle<M> {
             },
             max_absolute: AtomicU64::new(0),
             is_absolute: AtomicBool::new(false),
+            is_overflow: AtomicBool::new(resolved.is_overflow),
             registrar,
             key,
             registration: ForkLock::new(Registration::of(resolved.slot)),
@@ -167,8 +170,11 @@ impl<M: NativeMetric> Handle<M> {
         if registration.slot.is_none() {
             let bounds = self.buckets.as_ref().map(|buckets| buckets.bounds());
             let (name, labels) = (self.key.name(), self.key.labels());
-            let resolved = self.registrar.find_or_register_slot(M::KIND, name, labels, bounds);
+            let beyond_limit = BeyondLimit::of(M::KIND);
+            let resolved =
+                self.registrar.find_or_register_slot(M::KIND, name, labels, bounds, beyond_limit);
             let Some(resolved) = resolved else { return false };
+            self.is_overflow.store(resolved.is_overflow, Ordering::Relaxed);
             let total_at_expiry = registration.idle.last_count();
             *registration = Registration::of(resolved.slot);
             self.renew(&registration);
@@ -176,6 +182,7 @@ impl<M: NativeMetric> Handle<M> {
             // add only the increase over that total.
             if let Some(slot) = &registration.slot
                 && self.has_total()
+                && !resolved.is_overflow
                 && total_at_expiry > 0
             {
                 slot.expect_resumed_total(total_at_expiry);
@@ -273,6 +280,10 @@ impl Handle<Counter> {
         if is_first && value > 0 {
             self.expect_earlier_total(value);
         }
+        // Each lookup beyond the limit makes a handle that knows no earlier total.
+        if self.is_overflow.load(Ordering::Relaxed) {
+            return;
+        }
         let previous_max = self.max_absolute.fetch_max(value, Ordering::Relaxed);
         if value < previous_max && !self.lease.add(0) && self.forget_expired_total(previous_max) {
             return self.raise_to(value);
@@ -301,6 +312,7 @@ impl Handle<Counter> {
     fn expect_earlier_total(&self, total: u64) {
         // The series may have expired before its first value.
         if self.restore()
+            && !self.is_overflow.load(Ordering::Relaxed)
             && let Some(slot) = &self.registration.lock().slot
         {
             slot.expect_earlier_total(total);

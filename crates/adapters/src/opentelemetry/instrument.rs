@@ -2,7 +2,7 @@
 
 use super::record::Record;
 use crate::cache::HASHER;
-use crate::registrar::{Conversion, NativeMetric, Registrar, ResolvedSeries};
+use crate::registrar::{BeyondLimit, Conversion, NativeMetric, Registrar, ResolvedSeries};
 #[cfg(feature = "opentelemetry-bound")]
 use crate::series_cache::EndFlag;
 use crate::series_cache::SeriesCache;
@@ -42,13 +42,15 @@ impl<M: NativeMetric + Send + Sync, F> Instrument<M, F> {
     fn with_series<R>(
         &self,
         attributes: &[KeyValue],
+        beyond_limit: BeyondLimit,
         read: impl Fn(&ResolvedSeries<M>) -> R,
     ) -> Option<R> {
         let create = || {
             let values: Vec<_> = attributes.iter().map(|pair| pair.value.as_str()).collect();
             let keys = attributes.iter().map(|pair| pair.key.as_str());
             let labels = keys.zip(values.iter().map(|value| &**value));
-            let mut resolved = self.registrar.find_or_register::<M>(&self.name, labels)?;
+            let mut resolved =
+                self.registrar.find_or_register::<M>(&self.name, labels, beyond_limit)?;
             // Instruments with the same name may have different units, such as seconds and
             // milliseconds. If both convert to the same recorded unit, use this instrument's scale.
             if let Some(conversion) = self.conversion
@@ -78,14 +80,15 @@ where
         let record = |resolved: &ResolvedSeries<M>| self.record.record(resolved, value, refused);
         if !self.record.accepts(value) {
             refused.value.inc();
-        } else if self.with_series(attributes, record).is_none() {
+        } else if self.with_series(attributes, F::BEYOND_LIMIT, record).is_none() {
             refused.conflict.inc();
         }
     }
 
     #[cfg(feature = "opentelemetry-bound")]
     fn bind(&self, attributes: &[KeyValue]) -> Box<dyn BoundSyncInstrument<T> + Send + Sync> {
-        let Some(resolved) = self.with_series(attributes, ResolvedSeries::clone) else {
+        let Some(resolved) = self.with_series(attributes, F::BEYOND_LIMIT, ResolvedSeries::clone)
+        else {
             return Box::new(ConflictingBound(self.registrar.clone()));
         };
         let ended = EndFlag::of(&resolved.slot);

@@ -1,11 +1,13 @@
 //! Records a value of the OpenTelemetry API in a series of each metric type.
 
-use crate::registrar::{RefusalCounters, ResolvedSeries};
+use crate::registrar::{BeyondLimit, NativeMetric, RefusalCounters, ResolvedSeries};
 use tachometer_engine::adapter::current_trace;
 use tachometer_engine::{Counter, FloatCounter, FloatHistogram, Gauge, Histogram, UpDownCounter};
 
 /// Records an OpenTelemetry value of type `T` in a series of type `M`.
-pub(super) trait Record<M, T>: Copy + Send + Sync + 'static {
+pub(super) trait Record<M: NativeMetric, T>: Copy + Send + Sync + 'static {
+    const BEYOND_LIMIT: BeyondLimit = BeyondLimit::of(M::KIND);
+
     /// Whether `value` is valid. An invalid value must not create a series.
     #[inline(always)]
     fn accepts(self, _value: T) -> bool {
@@ -15,8 +17,11 @@ pub(super) trait Record<M, T>: Copy + Send + Sync + 'static {
     fn record(self, resolved: &ResolvedSeries<M>, value: T, refused: &RefusalCounters);
 }
 
-impl<M, T, F: Fn(&ResolvedSeries<M>, T, &RefusalCounters) + Copy + Send + Sync + 'static>
-    Record<M, T> for F
+impl<
+    M: NativeMetric,
+    T,
+    F: Fn(&ResolvedSeries<M>, T, &RefusalCounters) + Copy + Send + Sync + 'static,
+> Record<M, T> for F
 {
     #[inline(always)]
     fn record(self, resolved: &ResolvedSeries<M>, value: T, refused: &RefusalCounters) {
@@ -33,6 +38,8 @@ pub(super) struct AddFloat;
 macro_rules! impl_add_float {
     ($metric:ident, $minimum:expr) => {
         impl Record<$metric, f64> for AddFloat {
+            const BEYOND_LIMIT: BeyondLimit = BeyondLimit::Overflow;
+
             #[inline(always)]
             fn accepts(self, value: f64) -> bool {
                 ($minimum..=f64::MAX).contains(&value)

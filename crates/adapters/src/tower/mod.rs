@@ -26,9 +26,10 @@
 //!
 //! The raw path is not used as a label. A request without a route template has
 //! `route="unmatched"`, and a non-standard method has `method="other"`. Templates beyond the
-//! [family limit](tachometer_engine::limits::DEFAULT_FAMILY_LIMIT) share the series
-//! `overflow="true"`. Routes that have only had 4xx responses can take a fifth of that limit. Further
-//! ones have `method="other"` and `route="other"` until they get another status.
+//! [family limit](tachometer_engine::limits::DEFAULT_FAMILY_LIMIT) share series that have
+//! `overflow="true"` in place of the route, and keep their other labels. At most 200 routes that have
+//! only had 4xx responses get series, and at most a fifth of that limit. Further ones have
+//! `method="other"` and `route="other"` until they get another status.
 //!
 //! [`HttpLayer::exemplars`] records each duration with the request's trace, which links a slow
 //! bucket to one of its requests: `HttpLayer::new(registry)?.exemplars(traceparent)`.

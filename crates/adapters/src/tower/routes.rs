@@ -6,6 +6,7 @@
 
 use super::route::{Key, OTHER, Route, Stated, TimedRoute, UNREADY};
 use super::series::{Outcome, Series};
+use crate::limits::MAX_MISTAKEN_ROUTES;
 use foldhash::fast::RandomState;
 use std::collections::HashMap;
 use std::ops::Deref;
@@ -98,6 +99,7 @@ pub(super) struct Routes {
 
 impl Routes {
     pub(super) fn new(settings: Settings) -> Arc<Routes> {
+        settings.series.keep_bounded_labels();
         let (listed, mistaken, others) = Default::default();
         Arc::new(Routes { settings, listed, mistaken, others })
     }
@@ -166,12 +168,11 @@ impl Routes {
         if let Some(judged) = &series.judged {
             judged.create(OTHER, UNREADY);
         }
-        let limit = series.family_limit / MISTAKEN_DIVISOR;
+        let limit = (series.family_limit / MISTAKEN_DIVISOR).min(MAX_MISTAKEN_ROUTES);
         let warning = || {
             format!(
                 "over {limit} routes of an HTTP layer have only had the mistakes of clients, so such \
-                 requests to {} {:?} and further routes have the method and the route \"{OTHER}\"; \
-                 raise family_limit to tell them apart",
+                 requests to {} {:?} and further routes have the method and the route \"{OTHER}\"",
                 key.method, key.name
             )
         };

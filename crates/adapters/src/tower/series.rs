@@ -5,7 +5,9 @@ use foldhash::fast::RandomState;
 use std::sync::Arc;
 use tachometer_catalogue::event_store::RouteMetrics;
 use tachometer_catalogue::http::HttpMetrics;
-use tachometer_engine::adapter::{attached, configured_family_limit, giving_way, origin_of};
+use tachometer_engine::adapter::{
+    attached, configured_family_limit, giving_way, keep_in_overflow, origin_of,
+};
 use tachometer_engine::limits::DEFAULT_FAMILY_LIMIT;
 use tachometer_engine::{
     Counter, Error, FamilyOf, Histogram, MetricBuilder, Registry, UpDownCounter, WeakRegistry,
@@ -95,6 +97,23 @@ impl Series {
         let dropped = requests.clone();
         let (in_flight, grpc, judged) = (None, None, None);
         Series { requests, durations, in_flight, dropped, grpc, judged, identity, family_limit }
+    }
+
+    /// Makes the overflow series lose only the route, so that alerts still see the failures.
+    pub(super) fn keep_bounded_labels(&self) {
+        keep_in_overflow(&self.requests, &[0, 2]);
+        keep_in_overflow(&self.dropped, &[0, 2]);
+        match &self.durations {
+            Durations::ByStatus(durations) => keep_in_overflow(durations, &[0, 2]),
+            Durations::ByRoute(durations) => keep_in_overflow(durations, &[0]),
+        }
+        if let Some(grpc) = &self.grpc {
+            keep_in_overflow(grpc, &[1]);
+        }
+        if let Some(judged) = &self.judged {
+            keep_in_overflow(&judged.outcomes, &[0, 2]);
+            keep_in_overflow(&judged.overdue, &[0]);
+        }
     }
 }
 

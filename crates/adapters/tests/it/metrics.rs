@@ -196,6 +196,37 @@ fn a_flood_of_label_values_ends_in_the_overflow_series() {
 }
 
 #[test]
+fn gauges_and_totals_beyond_the_limit_are_dropped() {
+    let (registry, recorder) = recorder();
+    let recorder = recorder.limit(2);
+    metrics::with_local_recorder(&recorder, || {
+        for _ in 0..10 {
+            for device in 0..3 {
+                gauge!("lag", "device" => device.to_string()).set(device);
+                counter!("read_total", "device" => device.to_string()).absolute(1_000);
+            }
+        }
+    });
+    let engine = manual_engine(&registry);
+    let now = engine.refresh();
+    assert_eq!((now.select("lag", &[]).count(), now.counter("read_total")), (2, Ok(2_000)));
+    assert_eq!(refused(&parse(&render_text(&engine)), "limit"), 20);
+}
+
+#[test]
+fn a_large_metric_fits_by_default_and_warns_once() {
+    let stderr = test_support::process::isolated_stderr(|| {
+        let (registry, recorder) = recorder();
+        metrics::with_local_recorder(&recorder, || {
+            (0..1_200).for_each(|id| gauge!("lag", "a" => "b", "id" => id.to_string()).set(1));
+        });
+        assert_eq!(manual_engine(&registry).refresh().select("lag", &[]).count(), 1_200);
+    });
+    let Some(stderr) = stderr else { return };
+    assert_eq!(stderr.matches(r#"its label "id" has the most values"#).count(), 1, "{stderr}");
+}
+
+#[test]
 fn threads_that_race_to_create_series_lose_nothing() {
     const THREADS: u64 = 8;
     const ROUNDS: u64 = 200;

@@ -467,3 +467,19 @@ fn a_child_that_is_forked_during_a_callback_still_observes() {
         assert_eq!(exit, ChildExit::Returned);
     });
 }
+
+#[test]
+fn beyond_the_limit_a_gauge_is_dropped_and_an_up_down_counter_adds_up() {
+    let registry = Registry::new();
+    let meter = MeterProvider::new(&registry).unwrap().limit(1).meter("tanks");
+    let (level, balance) = (meter.f64_gauge("level"), meter.f64_up_down_counter("balance"));
+    let (level, balance) = (level.build(), balance.build());
+    for tank in 0..3 {
+        level.record(1.5, &[KeyValue::new("tank", tank)]);
+        balance.add(1.5, &[KeyValue::new("tank", tank)]);
+    }
+    let now = manual_engine(&registry).refresh();
+    assert_eq!(now.select("level", &[]).count(), 1);
+    assert_eq!(now.gauge_with("balance", &[("overflow", "true")]), Ok(3.0));
+    assert_eq!(now.counter_with("tachometer_facade_refused_total", &[("reason", "limit")]), Ok(2));
+}

@@ -583,3 +583,20 @@ fn the_series_of_routes_give_way_to_those_of_the_program() {
         });
     });
 }
+
+#[test]
+fn failures_keep_their_method_and_status_beyond_the_limit() {
+    let registry = Registry::new();
+    registry.configure(tachometer::RegistrySettings::new().family_limit(3)).unwrap();
+    let layer = HttpLayer::new(&registry).unwrap();
+    for status in [200, 500] {
+        for route in ["/a", "/b", "/c", "/d"] {
+            Call::start(&layer, Method::GET, route).meet(Fate::Status(status));
+        }
+    }
+    let now = test_support::manual_engine(&registry).refresh();
+    let failed = [("method", "GET"), ("status", "500")];
+    assert_eq!(now.counter_with("http_requests_total", &failed), Ok(4));
+    assert_eq!(now.histogram_with("http_request_duration_seconds", &failed).unwrap().count(), 4);
+    assert_eq!(now.counter_with("http_route_outcomes_total", &[("result", "error")]), Ok(4));
+}

@@ -339,7 +339,7 @@ impl Core {
         let BuiltSnapshot { snapshot, cut, panics } = state.builder.build(&*self.clock, &last);
 
         self.publisher.publish(snapshot.clone());
-        state.losses.check(&snapshot, &last, self.interval, panics);
+        state.losses.check(&self.registry, &snapshot, &last, self.interval, panics);
         let panics = panics + self.subscribers.notify(&snapshot);
         // Drop `last` first. Its old bucket counts can be freed only if nothing else holds it.
         drop(last);

@@ -4,7 +4,7 @@
 use crate::budget::cpu;
 use crate::degraded::{Condition, Conditions, Part};
 use crate::logging::{Level, log_message};
-use crate::{Kind, Snapshot, Value};
+use crate::{Kind, Registry, Snapshot, Value};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -77,6 +77,7 @@ impl Losses {
                 last_search: None,
                 counts: SortedMap::new(),
                 condition: condition("new label values no longer overflow their family"),
+                refusals: condition("families no longer drop gauges or totals"),
             },
         }
     }
@@ -85,6 +86,7 @@ impl Losses {
     /// number of callbacks that panicked.
     pub(super) fn check(
         &mut self,
+        registry: &Registry,
         snapshot: &Snapshot,
         last: &Snapshot,
         interval: Duration,
@@ -123,7 +125,7 @@ impl Losses {
         if let Some(description) = adapter_refusal(snapshot, last) {
             self.adapter_refusals.occurred(Level::Warn, description);
         }
-        self.full_families.check(snapshot);
+        self.full_families.check(registry, snapshot);
         log_shared_counts();
     }
 }
@@ -173,10 +175,12 @@ struct FullFamilies {
     /// The sum over the overflow series of each family at the last search.
     counts: SortedMap<String, u64>,
     condition: Condition,
+    /// Raised for gauges and totals, which have no overflow series.
+    refusals: Condition,
 }
 
 impl FullFamilies {
-    fn check(&mut self, snapshot: &Snapshot) {
+    fn check(&mut self, registry: &Registry, snapshot: &Snapshot) {
         if self.overflows.has_increased() {
             // An update that was counted during this snapshot appears only in the next one, so
             // search twice.
@@ -194,15 +198,24 @@ impl FullFamilies {
         self.pending_searches -= 1;
         self.last_search = Some(now);
 
+        let refusing = registry.inner.take_refusing_families();
+        if !refusing.is_empty() {
+            let description = format!(
+                "the gauges or totals of new label values are dropped from {}: the family or the \
+                 process has reached its limit of series, or a value is too long; raise the \
+                 `family_limit` setting or the family's own `limit`, or remove unused series",
+                format_names(refusing.iter().map(String::as_str))
+            );
+            self.refusals.occurred(Level::Warn, description);
+        }
+
         let last_counts = std::mem::take(&mut self.counts);
         let mut has_summary = false;
-        let mut has_gauge = false;
         for (definition, series) in snapshot.columns().layout.series() {
             if series.labels.get("overflow") != Some("true") {
                 continue;
             }
             has_summary |= definition.kind == Kind::Summary || series.is_summary_sum();
-            has_gauge |= definition.kind == Kind::Gauge && !series.is_summary_sum();
             let count = match snapshot.value(definition, series) {
                 Value::Counter(count) => count,
                 Value::Histogram(histogram) => histogram.count(),
@@ -222,16 +235,11 @@ impl FullFamilies {
             self.pending_searches = self.pending_searches.max(1);
             // The advice must suit each of the families, and summaries refuse `expire_after`.
             let expiry = if has_summary { "" } else { ", or set `expire_after`" };
-            let mut description = format!(
+            let description = format!(
                 "new label values are merged into the series overflow=\"true\" of {names}: the \
                  family or the process has reached its limit of series, or a value is too long; \
                  raise the `family_limit` setting or the family's own `limit`{expiry}"
             );
-            // Unlike an up-down counter, a gauge cannot be balanced, because it may have been set.
-            if has_gauge {
-                description += "; a gauge can stay negative if `inc` goes to that series and `dec` \
-                                to its own, which `track` avoids";
-            }
             self.condition.occurred(Level::Warn, description);
         }
     }

@@ -48,7 +48,7 @@ crate::bundle! {
             label("version", env!("CARGO_PKG_VERSION"));
         /// Updates that used shared storage because a shard was full or the thread had no shard.
         overflow_records: StatisticCounter<OVERFLOW_RECORDS> = "overflow_records_total";
-        /// Updates sent to an overflow series because the family was full or a label value was too
+        /// Updates sent to an overflow series, or dropped, because the family was full or a label value was too
         /// long.
         overflow_series: StatisticCounter<OVERFLOW_SERIES> = "overflow_series_records_total";
         /// Exemplars dropped because a shard was full or the thread had no shard. Their values were

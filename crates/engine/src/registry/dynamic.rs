@@ -4,8 +4,8 @@
 //! [`MemberState`], under a mutex. [`register`] creates a family, [`insert`] adds members,
 //! [`sweep`] removes idle members during each snapshot, and [`remove`] removes members on request.
 //!
-//! Label values beyond the family's limit are all counted in one [`overflow`] series. A flag marks
-//! the family as full, so that even a flood of new label values reaches that series without a lock.
+//! Label values beyond the family's limit are counted in [`overflow`] series, or refused. A flag
+//! marks the family as full, so that even a flood of new label values takes no lock.
 
 mod acquire;
 mod aliases;
@@ -18,6 +18,7 @@ mod overflow;
 mod register;
 mod removals;
 mod remove;
+pub(crate) mod size;
 mod sweep;
 
 pub(crate) use acquire::SeriesReservation;
@@ -33,18 +34,19 @@ use super::series_labels::SeriesLabels;
 use crate::Kind;
 use crate::options::Encoding;
 use aliases::Aliases;
-use bloom_filter::BloomFilter;
 use key::{Field, Packed, are_short, has_value, is_key};
 use once_cell::race::OnceBox;
+use overflow::Overflowed;
 use removals::Removals;
+use size::FamilySize;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 use tachometer_kernel::lease::Lease;
+use tachometer_kernel::locks;
 use tachometer_kernel::record::{Access, InUpdate};
 use tachometer_kernel::sync::reentrancy::{BusyMutexGuard, lock};
 use tachometer_kernel::table::{Hashed, Table};
-use tachometer_kernel::{Statistic, locks};
 use tachometer_model::Definition;
 use tachometer_model::durations::DurationScale;
 use tachometer_model::layout::Labels;
@@ -74,8 +76,8 @@ pub(crate) struct DynamicFamily {
     /// The members that the application has removed. A timer checks this list when it stops, so
     /// that it does not recreate a series that was removed while it was running.
     removals: Removals,
-    /// Whether the family has no capacity for new members. If so, the overflow series is exported.
-    /// Stored with `Release` after the last member was inserted.
+    /// Whether the family has no capacity for new members. Stored with `Release` after the last
+    /// member was inserted.
     is_full: AtomicBool,
     /// The family became full below its limit, because the process had no free slot. Stored with
     /// `Release` after `is_full` was set.
@@ -83,9 +85,14 @@ pub(crate) struct DynamicFamily {
     /// Replaces the limit of `config`, unless it is zero. Relaxed: it changes under
     /// [`locks::setup`].
     later_limit: AtomicU32,
+    /// The labels that overflow series keep, with one bit for each index.
+    kept_labels: AtomicU32,
+    /// Whether `overflow` is exported.
     is_overflow_exported: AtomicBool,
-    /// Updates went to the overflow series before it was exported.
+    /// Updates went to `overflow` before it was exported.
     is_export_pending: AtomicBool,
+    /// Whether an update was [refused](DynamicFamily::refuses) since the last sweep.
+    has_refused: AtomicBool,
     /// Whether the warning about a registration with different options was logged.
     has_warned: AtomicBool,
     /// Whether a lookup with the wrong number of label values was logged.
@@ -97,11 +104,11 @@ pub(crate) struct DynamicFamily {
     /// Whether it was logged that a timer has outlasted the record of `removals`.
     has_logged_forgotten_removals: AtomicBool,
     members: Mutex<MemberList>,
-    /// Receives the updates of label values that cannot become members, or all updates if the
-    /// family was rejected.
+    /// The plain [`overflow`] series. It receives all updates if the family was rejected. In a
+    /// family of gauges, it receives the refused updates and is never exported.
     overflow: SlotGuard,
-    /// For up-down counters, the hashes of the label values that were counted in `overflow`.
-    overflowed_hashes: OnceBox<BloomFilter>,
+    /// Set under the registry's lock, when the first overflow series is exported.
+    overflowed: OnceBox<Overflowed>,
     /// The family was unregistered, and discards all updates. Set under the registry's lock.
     has_ended: AtomicBool,
     /// A `static` refers to the family, so the family cannot be unregistered.
@@ -199,6 +206,7 @@ impl Member {
 struct MemberList {
     states: Vec<MemberState>,
     aliases: Aliases,
+    size: FamilySize,
     /// Counts the calls of [`DynamicFamily::request_full_sweep`], so that a sweep can detect a
     /// request that arrives while it runs.
     sweep_requests: u64,
@@ -308,7 +316,7 @@ impl DynamicFamily {
     }
 
     /// Returns the place in which `access` can update the series of `values`, and cancels a pending
-    /// expiry of that series. Returns the place of the overflow series if `values` cannot become a
+    /// expiry of that series. Returns the place of an overflow series if `values` cannot become a
     /// member, and `None` if the series must be created first.
     pub(crate) fn place_for_update(
         &self,
@@ -316,9 +324,6 @@ impl DynamicFamily {
         hash: u64,
         values: &[Packed<'_>],
     ) -> Option<Place> {
-        // Load this before the lookup, so that the lookup finds the member that made the family
-        // full.
-        let is_full = self.is_full.load(Ordering::Acquire);
         if let Some(member) = self.get(access, hash, values) {
             let slot = member.lease.claim()?;
             if self.updates_touch() {
@@ -326,26 +331,24 @@ impl DynamicFamily {
             }
             return Some(member.place(slot));
         }
-        let is_exported = self.is_rejected || self.is_overflow_exported.load(Ordering::Acquire);
-        let is_refused = is_full || is_exported && !self.are_valid(values);
-        if !is_refused || self.has_ended() {
-            return None;
-        }
-        self.count_overflow(hash, values);
-        Some(self.overflow.place())
+        self.overflow_if_no_room(access, hash, values, Purpose::Update).map(SlotGuard::place)
     }
 
-    /// Records that an update for the label `values` with `hash` went to the overflow series. That
-    /// series must already be exported.
-    fn count_overflow(&self, hash: u64, values: &[Packed<'_>]) {
-        // This is a mistake in the program. Counting it would report that a limit was reached.
-        if values.len() != self.config.label_names.len() {
-            return;
+    /// Returns the [`overflow`] storage of `values`, if that exists and they cannot become a member.
+    fn overflow_if_no_room<'a>(
+        &'a self,
+        access: &'a Access,
+        hash: u64,
+        values: &[Packed<'_>],
+        purpose: Purpose,
+    ) -> Option<&'a SlotGuard> {
+        // Load the flag before the lookup, so that the lookup finds the member that made the family
+        // full.
+        let has_room = !self.is_full.load(Ordering::Acquire) && self.are_valid(values);
+        if has_room || self.has_ended() || self.get(access, hash, values).is_some() {
+            return None;
         }
-        tachometer_kernel::count(Statistic::OverflowSeries);
-        if let Some(filter) = self.overflowed_hashes.get() {
-            filter.insert(hash);
-        }
+        self.find_overflow(access, hash, values, purpose)
     }
 
     /// Whether `values` are valid label values for a member. This does not check the limit.
@@ -421,9 +424,21 @@ impl DynamicFamily {
 }
 
 impl MemberList {
+    fn push(&mut self, entry: MemberState) {
+        let len = self.states.len();
+        if len == self.states.capacity() {
+            // Grow by half instead of doubling: each scope has its own list, so spare capacity adds
+            // up.
+            self.states.reserve_exact((len / 2).max(2));
+        }
+        self.size.add(entry.own_labels());
+        self.states.push(entry);
+    }
+
     /// Removes the entry at `position`, and removes its member from `table`.
     fn remove(&mut self, position: usize, table: &Table<Member>) -> MemberState {
         let entry = self.states.swap_remove(position);
+        self.size.remove(entry.own_labels());
         if let Some(moved) = self.states.get(position) {
             moved.member.position.set(position);
         }
@@ -437,6 +452,11 @@ impl MemberList {
 }
 
 impl MemberState {
+    /// The labels of the series, without those that it shares with its scope.
+    fn own_labels(&self) -> &[(String, String)] {
+        self.guard.series().1.own
+    }
+
     /// Cancels any pending removal, because the series was looked up.
     fn cancel_removal(&mut self) {
         self.idle.cancel_expiry();

@@ -80,6 +80,8 @@ pub(crate) struct Tables {
     pub(super) ended: VecDeque<Arc<Registration>>,
     /// The families of up-down counters that have an overflow series.
     pub(super) overflowed_families: List<Weak<DynamicFamily>>,
+    /// See [`RegistryInner::take_refusing_families`].
+    pub(super) refusing_families: BTreeSet<String>,
     /// The series that were added and removed since the latest [layout](super::layout).
     pub(super) edits: EditLog,
     /// The label sets that series share.

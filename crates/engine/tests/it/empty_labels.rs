@@ -116,7 +116,7 @@ fn a_gauge_family_shares_an_existing_gauge_and_leaves_its_neighbours_alone() {
     drop(level);
     for _ in 0..5 {
         clock.advance(Duration::from_secs(1));
-        assert_eq!(lines(&engine), ["level 7.75", "level{overflow=\"true\"} 9", "next_total 0"]);
+        assert_eq!(lines(&engine), ["level 7.75", "next_total 0"]);
     }
 }
 
@@ -126,11 +126,11 @@ fn a_callback_gauge_does_not_make_a_family_full() {
     registry.metric("level", "Level.").gauge_from(|| 1.0).unwrap();
     let family: FamilyOf<Gauge, [String; 1]> =
         registry.metric("level", "Level.").keys(["tank"]).family_of().unwrap();
-    // The callback gauge already has the empty label set and cannot be set, so this update goes to
-    // the overflow series.
+    // The callback gauge already has the empty label set and cannot be set, so this update is
+    // dropped.
     family.at([""]).set(2.0);
     family.at(["a"]).set(3.0);
-    let expected = ["level 1", "level{overflow=\"true\"} 2", "level{tank=\"a\"} 3"];
+    let expected = ["level 1", "level{tank=\"a\"} 3"];
     assert_eq!(lines(&manual_engine(&registry)), expected);
 }
 

@@ -77,7 +77,7 @@ fn a_family_past_its_limit_counts_in_its_overflow_series() {
     assert_eq!(now.counter("count_total").unwrap(), 2 * 10 * 4);
     assert_eq!(now.up_down_counter_with("balance", &overflow).unwrap(), -7 * 4);
     assert_eq!(now.up_down_counter("balance").unwrap(), -10 * 4);
-    assert_eq!(now.gauge_with("level", &overflow).unwrap(), 3.0);
+    assert_eq!(now.select("level", &[]).count(), 3, "gauges have no overflow series");
     assert_eq!(now.histogram_with("size", &overflow).unwrap().count(), 7 * 4);
     assert_eq!(now.histogram("size").unwrap().sum(), 100 * 10 * 4);
     // The counter is process-wide, so other tests may have added to it.

@@ -36,6 +36,7 @@ mod manual;
 mod many;
 mod membership;
 mod operations;
+mod overflow;
 mod peaks;
 mod readers;
 mod refused;

@@ -136,7 +136,14 @@ fn excess_or_invalid_values_go_to_the_overflow_series() {
     for (index, n) in [(2, 1), (1, 2), (0, 4)] {
         sent.at(Index(index)).add(n);
     }
-    assert_eq!(lines(&engine), [r#"sent_total{index="b"} 2"#, r#"sent_total{overflow="true"} 5"#]);
+    assert_eq!(
+        lines(&engine),
+        [
+            r#"sent_total{index="a",overflow="true"} 4"#,
+            r#"sent_total{index="b"} 2"#,
+            r#"sent_total{overflow="true"} 1"#
+        ]
+    );
 }
 
 #[test]

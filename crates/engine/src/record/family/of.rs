@@ -33,15 +33,18 @@ use std::time::Duration;
 ///
 /// If all labels are enums or booleans, every series is exported at zero from the registration on,
 /// unless they would exceed the limit, the family has an expiry, or the struct of labels has
-/// `#[metrics(start_at_zero = false)]`. Otherwise a series appears when it is first used.
+/// `#[metrics(start_at_zero = false)]`. With the default limit, there must also be fewer than
+/// [`LARGE_FAMILY_SERIES`](crate::limits::LARGE_FAMILY_SERIES). Otherwise a series appears when it is
+/// first used.
 ///
 /// # The limit
 ///
 /// The number of series is limited, by default to
 /// [`DEFAULT_FAMILY_LIMIT`](crate::limits::DEFAULT_FAMILY_LIMIT). Further label values, and values
-/// longer than [`MAX_LABEL_VALUE_BYTES`](crate::limits::MAX_LABEL_VALUE_BYTES), share one series
-/// labelled `overflow="true"`. `tachometer_overflow_series_records_total` counts the updates of
-/// that series.
+/// longer than [`MAX_LABEL_VALUE_BYTES`](crate::limits::MAX_LABEL_VALUE_BYTES), are counted in
+/// series labelled `overflow="true"`. Those keep the labels that are enums or booleans, and lack the
+/// others. The values of gauges and the totals of `advance_to` do not add up, so they are dropped
+/// instead. `tachometer_overflow_series_records_total` counts both cases.
 ///
 /// Label values that went to the overflow series can get a series of their own once the family has
 /// room. For an up-down counter, an increment can then be in the overflow series and the matching
@@ -315,6 +318,12 @@ impl<M: Element, L: Labels> FamilyOf<M, L> {
 pub fn origin_of<M: Element, L: Labels>(family: &FamilyOf<M, L>) -> Option<(Registry, &str)> {
     let family = family.dynamic();
     Some((family.registry_view()?, &family.definition().name))
+}
+
+/// Makes the overflow series of `family` keep the labels at `indexes`, which are strings with few
+/// values.
+pub fn keep_in_overflow<M: Element, L: Labels>(family: &FamilyOf<M, L>, indexes: &[usize]) {
+    indexes.iter().for_each(|index| family.dynamic().keep_in_overflow(*index));
 }
 
 impl<M: Element, L: Labels> Clone for FamilyOf<M, L> {

@@ -9,7 +9,7 @@ use crate::record::target::{Change, IfMissing, Record, Storage, Target, update_u
 use crate::registry::SlotGuard;
 use crate::registry::allocation::{NO_HDR_SLOT, Place};
 use crate::registry::dynamic::key::Packed;
-use crate::registry::dynamic::{Format, Purpose, SeriesReservation};
+use crate::registry::dynamic::{DynamicFamily, Format, Purpose, SeriesReservation};
 use std::marker::PhantomData;
 use tachometer_kernel::record::{FastAccess, Update};
 use tachometer_model::durations::DurationScale;
@@ -66,6 +66,12 @@ impl<'a, M, K> Search<'a, M, K> {
         Search { table, key, reservation, metric }
     }
 
+    /// Returns the family, unless its updates are discarded.
+    #[inline]
+    fn live_family(&self) -> Option<&'a DynamicFamily> {
+        self.table.map(|table| &*table.family).filter(|family| !family.has_ended())
+    }
+
     pub(super) fn family_name(&self) -> &str {
         self.table.map_or("", |table| table.family.name())
     }
@@ -84,7 +90,7 @@ impl<M: Element, K: Key> Search<'_, M, K> {
     /// Returns a guard that keeps the series allocated, or `None` if there is no series.
     #[inline]
     fn guard(&self, if_missing: IfMissing) -> Option<SlotGuard> {
-        let family = &self.table.filter(|table| !table.family.has_ended())?.family;
+        let family = self.live_family()?;
         self.key.with_format(|hash, values, format| match if_missing {
             IfMissing::Create => Some(family.acquire_slowly(hash, values, format, Purpose::Update)),
             IfMissing::Skip => family.peek(hash, values, format),
@@ -183,7 +189,10 @@ impl<M: Element, K: Key> Target for Search<'_, M, K> {
     /// total then belongs to a new series.
     fn advance_to(self, total: u64) {
         let mut ended: Option<SlotGuard> = None;
-        while let Some(guard) = self.guard(IfMissing::Create) {
+        while let Some(family) = self.live_family() {
+            let guard = self.key.with_format(|hash, values, format| {
+                family.acquire_slowly(hash, values, format, Purpose::Total)
+            });
             let try_add = |n| update_unless_ended(&guard, &move |slot| Update::Add { slot, n });
             // If the lookup finds the ended series again, there is no other to record in.
             if ended.is_some_and(|ended| ended.slot() == guard.slot())

@@ -121,6 +121,8 @@ impl SeriesTable {
             family.export_pending_overflow();
             guard
         });
+        // The handles of refused gauges must not read each other's values.
+        let guard = guard.filter(|guard| !(family.refuses(purpose) && family.is_overflow(guard)));
         FoundSeries { guard, buckets: self.buckets, is_rejected: family.is_rejected() }
     }
 

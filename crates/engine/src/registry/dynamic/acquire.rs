@@ -92,10 +92,9 @@ impl DynamicFamily {
             && self.get(&access, hash, values).is_some_and(|member| !member.lends_slots());
         let existing = self.acquire_existing(&access, hash, values);
         if existing.is_none()
-            && let Some(place) = self.place_for_update(&access, hash, values)
-            && place.slot as usize == self.overflow.slot()
+            && let Some(overflow) = self.overflow_if_no_room(&access, hash, values, purpose)
         {
-            return self.overflow.clone();
+            return overflow.clone();
         }
         drop(access);
         if !must_lend && let Some(guard) = existing {

@@ -126,8 +126,7 @@ impl DynamicFamily {
         }
         let Some(position) = members.position_of(series) else { return false };
         let entry = &mut members.states[position];
-        // Relaxed: under the registry's lock.
-        entry.was_added_after_overflow |= self.is_overflow_exported.load(Ordering::Relaxed);
+        entry.was_added_after_overflow |= self.overflowed.get().is_some();
         let slot = entry.guard.slot();
         let alias = Arc::new(Member {
             hash: hash_of(values),

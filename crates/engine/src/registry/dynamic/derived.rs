@@ -2,6 +2,7 @@
 
 use super::key::Packed;
 use super::{DynamicFamily, Format, Purpose};
+use crate::limits::{DEFAULT_FAMILY_LIMIT, LARGE_FAMILY_SERIES};
 use crate::options::Encoding;
 use crate::registry::series::Series;
 use crate::registry::series_labels::SeriesLabels;
@@ -63,7 +64,8 @@ impl DynamicFamily {
     }
 
     /// Creates a series for every combination of values, if all labels are enums or booleans. Does
-    /// nothing if the series would exceed the family's limit, or expire.
+    /// nothing if the series would expire, or exceed the family's limit. Without a limit of its own,
+    /// the family must also stay small, because few of very many combinations tend to be used.
     pub(crate) fn create_all_members(&self) {
         let mut sizes = Vec::new();
         for encoding in self.config.encodings {
@@ -71,7 +73,8 @@ impl DynamicFamily {
             sizes.push(texts.len());
         }
         let count = sizes.iter().copied().fold(1, usize::saturating_mul);
-        if count > self.config.limit || self.config.expire_after.is_some() {
+        let is_large = self.config.limit == DEFAULT_FAMILY_LIMIT && count >= LARGE_FAMILY_SERIES;
+        if is_large || count > self.config.limit || self.config.expire_after.is_some() {
             return;
         }
         for combination in 0..count {

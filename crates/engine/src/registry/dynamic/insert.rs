@@ -1,7 +1,7 @@
 //! Adds members (series) to a family with dynamic labels.
 
 use super::key::{Packed, is_key};
-use super::{DynamicFamily, Member, MemberState, Position, hash_of};
+use super::{DynamicFamily, Member, MemberList, MemberState, Position, hash_of};
 use crate::limits::MAX_LABEL_VALUE_BYTES;
 use crate::logging::{Level, log_message};
 use crate::options::Encoding;
@@ -27,6 +27,8 @@ pub(crate) enum Purpose {
     Update,
     /// The member is a gauge that is set to these bits. That happens before a snapshot can list it.
     Set(u64),
+    /// The caller makes a counter follow a total.
+    Total,
     /// The caller creates a timer or a guard, and later lookups may do so without the lock.
     Reference,
     /// The caller creates a handle, which keeps the member from expiring.
@@ -59,7 +61,7 @@ pub(super) fn new_series(
 }
 
 impl DynamicFamily {
-    /// Returns the slot of `values`, creating the series if necessary. Returns the slot of the
+    /// Returns the slot of `values`, creating the series if necessary. Returns the slot of an
     /// overflow series if the family is full, and `None` if the family has ended.
     pub(crate) fn get_or_overflow(
         &self,
@@ -73,9 +75,7 @@ impl DynamicFamily {
         if self.has_ended() {
             return None;
         }
-        self.export_overflow();
-        self.count_overflow(hash_of(values), values);
-        Some(self.overflow.clone())
+        Some(self.create_overflow(values, purpose))
     }
 
     /// Like [`Self::get_or_overflow`], but returns `None` instead of the overflow series.
@@ -109,8 +109,8 @@ impl DynamicFamily {
         {
             let message = format!(
                 "the family {:?} has the labels {names:?}, but a lookup gave the values \
-                 {values:?}; its updates go to the series overflow=\"true\"; give one value for \
-                 each label",
+                 {values:?}; its updates go to the series overflow=\"true\", or are dropped if it \
+                 has gauges; give one value for each label",
                 self.name()
             );
             log_message(Level::Error, message);
@@ -204,7 +204,7 @@ impl DynamicFamily {
         }
         let is_adopted = existing.is_some();
         let has_room_for_key = members.has_room_for_key(self.limit());
-        let is_at_limit = members.states.len() >= self.limit() || !has_room_for_key;
+        let is_at_limit = members.size.is_full(self.limit()) || !has_room_for_key;
         let guard = if is_at_limit {
             None
         } else if let Some(series) = existing {
@@ -219,9 +219,9 @@ impl DynamicFamily {
         };
         // Without a slot, either the family is at its limit or the process has run out of slots.
         let Some(guard) = guard else {
-            self.export_overflow_in(&mut tables);
             // While there is room for aliases, only its text shows whether a value has a series.
-            self.is_full.store(!(is_at_limit && has_room_for_key), Ordering::Release);
+            let may_be_alias = is_at_limit && has_room_for_key && self.has_digests();
+            self.is_full.store(!may_be_alias, Ordering::Release);
             self.lacks_slots.store(!is_at_limit, Ordering::Release);
             self.scope.request_sweep();
             return None;
@@ -257,14 +257,7 @@ impl DynamicFamily {
         member.position.set(members.states.len());
         self.table.insert(member.clone());
 
-        let len = members.states.len();
-        if len == members.states.capacity() {
-            // Grow by half instead of doubling: each scope has its own list, so spare capacity adds
-            // up.
-            members.states.reserve_exact((len / 2).max(2));
-        }
-
-        members.states.push(MemberState {
+        members.push(MemberState {
             member,
             guard: guard.clone(),
             idle: IdleState::default(),
@@ -274,8 +267,10 @@ impl DynamicFamily {
             is_forgotten: false,
             has_timers: false,
             is_adopted,
-            was_added_after_overflow: self.is_overflow_exported.load(Ordering::Relaxed),
+            was_added_after_overflow: self.overflowed.get().is_some(),
         });
+        let MemberList { states, size, .. } = &mut *members;
+        size.warn_if_large(self.name(), self.limit(), &mut states.iter().map(|it| it.own_labels()));
         Some(guard)
     }
 }

@@ -1,36 +1,269 @@
-//! The overflow series of a family, which counts the updates of label values that cannot become
-//! members.
+//! What a family does with label values that cannot become members.
+//!
+//! | Update | Goes to |
+//! |---|---|
+//! | Of a gauge, or a total for `advance_to` | Nowhere, because such values do not add up. It is counted as refused. |
+//! | Any other | The overflow series that has the same values of the *kept* labels |
+//!
+//! The kept labels are those with few values: enums, booleans, and those that an adapter names.
+//! Errors tend to begin when a family is already full, so they must not lose their `outcome`. The
+//! *plain* overflow series keeps no label. It is allocated with the family, so it can take any
+//! update for which no other overflow series can be created.
 //!
 //! A label value that overflows at first can get a series of its own later. An up-down counter can
-//! then have an increment in the overflow series, and the matching decrement in the new series.
+//! then have an increment in an overflow series, and the matching decrement in the new series.
 //! [`DynamicFamily::balance`] moves such increments to the label value's own series during each
 //! snapshot.
 
-use super::DynamicFamily;
 use super::bloom_filter::BloomFilter;
+use super::insert::{Purpose, new_series};
+use super::key::{Field, Packed, is_key, key_of};
+use super::{DynamicFamily, MemberState, hash_of};
 use crate::Kind;
+use crate::limits::{MAX_LABELS, MAX_OVERFLOW_SERIES};
+use crate::options::Encoding;
+use crate::registry::allocation::Allocation;
+use crate::registry::registration::Flag;
+use crate::registry::series_labels::SeriesLabels;
 use crate::registry::{RegistryInner, SlotGuard, Tables};
-use std::sync::atomic::Ordering;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use tachometer_kernel::cut::Cutter;
+use tachometer_kernel::record::Access;
+use tachometer_kernel::table::{Hashed, Table};
+use tachometer_kernel::{Statistic, locks};
+
+const _: () = assert!(MAX_LABELS <= u32::BITS as usize, "the kept labels are the bits of a word");
+
+/// The state of a family that has overflowed.
+#[derive(Debug)]
+pub(super) struct Overflowed {
+    /// The overflow series by their kept values. Entries stay until the family is dropped.
+    series: Table<OverflowSeries>,
+    /// The number of entries in `series`. It is stored with `Release` after each insertion, so that
+    /// [`DynamicFamily::find_overflow`] finds the entry that made the table full.
+    len: AtomicUsize,
+    /// For up-down counters, the hashes of the label values that have overflowed.
+    hashes: Option<Box<BloomFilter>>,
+}
+
+#[derive(Debug)]
+struct OverflowSeries {
+    hash: u64,
+    key: Box<[Field]>,
+    /// The plain overflow series, if this one could not be created.
+    guard: SlotGuard,
+}
+
+impl Hashed for OverflowSeries {
+    fn hash(&self) -> u64 {
+        self.hash
+    }
+}
+
+/// Returns the set of labels that are enums or booleans, with one bit for each index.
+pub(super) fn enum_labels(encodings: &[Encoding]) -> u32 {
+    let is_enum = |encoding: &Encoding| u32::from(matches!(encoding, Encoding::OneOf(..)));
+    encodings.iter().rev().fold(0, |labels, encoding| labels << 1 | is_enum(encoding))
+}
 
 impl DynamicFamily {
-    /// Whether `guard` holds the overflow series.
-    pub(crate) fn is_overflow(&self, guard: &SlotGuard) -> bool {
-        guard.slot() == self.overflow.slot()
+    /// Makes later overflow series keep the label at `index`, if it is a string.
+    pub(crate) fn keep_in_overflow(&self, index: usize) {
+        if index < self.config.label_names.len() && self.encoding(index) == Encoding::Text {
+            // Relaxed, here and in `kept_values`: a stale set only selects a coarser series.
+            self.kept_labels.fetch_or(1 << index, Ordering::Relaxed);
+        }
     }
 
-    /// Returns the overflow series without exporting it, for an update that must not wait for a
-    /// lock. A later call of [`DynamicFamily::export_pending_overflow`] exports the series.
+    /// Whether `guard` holds an overflow series.
+    pub(crate) fn is_overflow(&self, guard: &SlotGuard) -> bool {
+        guard.slot() == self.overflow.slot() || guard.is_overflow_series()
+    }
+
+    /// Whether label values without a series get nothing that is exported, for `purpose`.
+    pub(crate) fn refuses(&self, purpose: Purpose) -> bool {
+        !self.is_rejected && (self.definition.kind == Kind::Gauge || purpose == Purpose::Total)
+    }
+
+    /// Returns `values` with an empty text in place of each label that is not kept. Returns `None`
+    /// if they belong in the plain overflow series.
+    fn kept_values<'a, 'v>(
+        &self,
+        values: &[Packed<'v>],
+        buffer: &'a mut Option<[Packed<'v>; MAX_LABELS]>,
+    ) -> Option<&'a [Packed<'v>]> {
+        let kept_labels = self.kept_labels.load(Ordering::Relaxed);
+        if kept_labels == 0 || self.is_rejected || values.len() != self.config.label_names.len() {
+            return None;
+        }
+        let kept = &mut buffer.insert([Packed::text(""); MAX_LABELS])[..values.len()];
+        for (index, value) in values.iter().enumerate() {
+            if kept_labels & 1 << index != 0 {
+                kept[index] = Some(*value).filter(|value| self.encoding(index).is_valid(*value))?;
+            }
+        }
+        Some(kept)
+    }
+
+    /// Returns the storage for `values`, which cannot become a member, and counts that. It takes no
+    /// lock, and returns `None` if [`Self::create_overflow`] is needed.
+    pub(super) fn find_overflow<'a>(
+        &'a self,
+        access: &'a Access,
+        hash: u64,
+        values: &[Packed<'_>],
+        purpose: Purpose,
+    ) -> Option<&'a SlotGuard> {
+        let guard = if self.is_rejected || self.refuses(purpose) {
+            &self.overflow
+        } else {
+            self.exported_overflow(access, values)?
+        };
+        self.count_overflow(hash, values, purpose);
+        Some(guard)
+    }
+
+    fn exported_overflow<'a>(
+        &'a self,
+        access: &'a Access,
+        values: &[Packed<'_>],
+    ) -> Option<&'a SlotGuard> {
+        let overflowed = self.overflowed.get()?;
+        if let Some(kept) = self.kept_values(values, &mut None) {
+            let has_room = overflowed.len.load(Ordering::Acquire) < MAX_OVERFLOW_SERIES;
+            match overflowed.series.get(access, hash_of(kept), |series| is_key(&series.key, kept)) {
+                Some(series) => return Some(&series.guard),
+                None if has_room => return None,
+                None => {}
+            }
+        }
+        // Acquire: pairs with the store in `export_plain_overflow`.
+        self.is_overflow_exported.load(Ordering::Acquire).then_some(&self.overflow)
+    }
+
+    /// Like [`Self::find_overflow`], but creates the series if necessary.
+    pub(super) fn create_overflow(&self, values: &[Packed<'_>], purpose: Purpose) -> SlotGuard {
+        let hash = hash_of(values);
+        if let Some(guard) = self.find_overflow(&Access::enter(), hash, values, purpose) {
+            return guard.clone();
+        }
+        let mut buffer = None;
+        let kept = self.kept_values(values, &mut buffer);
+        let guard = kept.and_then(|kept| self.insert_overflow(kept)).unwrap_or_else(|| {
+            self.export_overflow();
+            self.overflow.clone()
+        });
+        self.count_overflow(hash, values, purpose);
+        guard
+    }
+
+    /// Finds or creates the overflow series of the `kept` values. Returns `None` if the family has
+    /// ended, or has no room for another.
+    fn insert_overflow(&self, kept: &[Packed<'_>]) -> Option<SlotGuard> {
+        let registry = self.scope.registry()?;
+        let mut slots = locks::setup();
+        let mut tables = registry.lock();
+        if self.has_ended() {
+            return None;
+        }
+        let (overflowed, hash) = (self.begin_overflowing(&mut tables), hash_of(kept));
+        if let Some(series) = overflowed.series.find(hash, |series| is_key(&series.key, kept)) {
+            return Some(series.guard.clone());
+        }
+        // Relaxed: it changes under the registry's lock.
+        let len = overflowed.len.load(Ordering::Relaxed);
+        if len == MAX_OVERFLOW_SERIES {
+            return None;
+        }
+
+        let texts = kept.iter().enumerate().map(|(index, value)| match self.encoding(index) {
+            encoding @ Encoding::OneOf(..) => encoding.format(*value),
+            _ => value.as_text().into(),
+        });
+        let texts = Vec::from_iter(texts);
+        let mut pairs = self.own_labels(&texts);
+        pairs.insert(pairs.partition_point(|(name, _)| *name < "overflow"), ("overflow", "true"));
+        let own_labels = tables.interner.intern_pairs(&pairs);
+        let labels = SeriesLabels::new(&self.constant_labels, &own_labels);
+        // If all kept values are empty, these are the labels of the plain series.
+        let is_free = pairs.len() > 1 && tables.families[self.name()].live_series(labels).is_none();
+        let guard = if is_free && let Ok(slot) = Allocation::new(&mut slots, &self.definition, 1) {
+            let definition = self.definition.clone();
+            let guard =
+                new_series(definition, slot, &self.scope, &self.constant_labels, own_labels);
+            guard.registration().set(Flag::Pinned);
+            tables.insert(guard.registration());
+            guard
+        } else {
+            self.export_plain_overflow(&mut tables);
+            self.overflow.clone()
+        };
+        let series = OverflowSeries { hash, key: key_of(kept), guard: guard.clone() };
+        overflowed.series.insert(Arc::new(series));
+        overflowed.len.store(len + 1, Ordering::Release);
+        Some(guard)
+    }
+
+    /// Returns the state of a family that has overflowed, and creates it on the first call.
+    fn begin_overflowing(&self, tables: &mut Tables) -> &Overflowed {
+        self.overflowed.get_or_init(|| {
+            let needs_balancing = self.definition.kind == Kind::UpDownCounter;
+            if needs_balancing {
+                let families = &tables.families[self.name()].dynamic_families;
+                let entry = families.get(self.constant_labels()).expect("it has not ended");
+                tables.overflowed_families.push(Arc::downgrade(&entry.family));
+            }
+            let hashes = needs_balancing.then(|| Box::new(BloomFilter::new()));
+            Box::new(Overflowed { series: Table::new(), len: AtomicUsize::new(0), hashes })
+        })
+    }
+
+    /// Records that the label `values` with `hash` have found no series of their own.
+    fn count_overflow(&self, hash: u64, values: &[Packed<'_>], purpose: Purpose) {
+        // This is a mistake in the program. Counting it would report that a limit was reached.
+        if values.len() != self.config.label_names.len() {
+            return;
+        }
+        tachometer_kernel::count(Statistic::OverflowSeries);
+        if self.refuses(purpose) {
+            // Relaxed: the request for a sweep publishes the flag.
+            if !self.has_refused.load(Ordering::Relaxed) {
+                self.has_refused.store(true, Ordering::Relaxed);
+                self.scope.request_sweep();
+            }
+        } else if let Some(Overflowed { hashes: Some(hashes), .. }) = self.overflowed.get() {
+            hashes.insert(hash);
+        }
+    }
+
+    /// Does what updates have left for a sweep, because they must not take a lock.
+    pub(super) fn report_overflow(&self) {
+        self.export_pending_overflow();
+        // Relaxed: a store that this misses comes with a request for another sweep.
+        if self.has_refused.swap(false, Ordering::Relaxed)
+            && let Some(registry) = self.scope.registry()
+        {
+            registry.with_tables(|tables| tables.refusing_families.insert(self.name().to_owned()));
+        }
+    }
+
+    /// Returns the plain overflow series without exporting it, for an update that must not wait for
+    /// a lock. A later call of [`DynamicFamily::export_pending_overflow`] exports the series.
     pub(crate) fn overflow_with_pending_export(&self) -> &SlotGuard {
-        // Relaxed: the same thread later calls `export_pending_overflow`.
-        self.is_export_pending.store(true, Ordering::Relaxed);
+        // Relaxed: the request for a sweep publishes the flag.
+        if !self.is_export_pending.load(Ordering::Relaxed) {
+            self.is_export_pending.store(true, Ordering::Relaxed);
+            self.scope.request_sweep();
+        }
         &self.overflow
     }
 
-    /// Exports the overflow series if [`DynamicFamily::overflow_with_pending_export`] has handed it
-    /// out.
+    /// Exports the plain overflow series if [`DynamicFamily::overflow_with_pending_export`] has
+    /// handed it out.
     pub(crate) fn export_pending_overflow(&self) {
-        // Relaxed: the flag is read by the thread that set it.
+        // Relaxed: as in `report_overflow`.
         if self.is_export_pending.load(Ordering::Relaxed)
             && self.is_export_pending.swap(false, Ordering::Relaxed)
         {
@@ -38,57 +271,79 @@ impl DynamicFamily {
         }
     }
 
-    /// Exports the overflow series, unless it is already exported.
-    pub(super) fn export_overflow(&self) {
-        if self.is_rejected || self.is_overflow_exported.load(Ordering::Acquire) {
+    /// Exports the plain overflow series, unless it is exported or only takes refused updates.
+    fn export_overflow(&self) {
+        if self.is_rejected
+            || self.refuses(Purpose::Update)
+            || self.is_overflow_exported.load(Ordering::Acquire)
+        {
             return;
         }
         let Some(registry) = self.scope.registry() else { return };
-        registry.with_tables(|tables| self.export_overflow_in(tables));
+        registry.with_tables(|tables| self.export_plain_overflow(tables));
     }
 
-    /// Like [`DynamicFamily::export_overflow`], for a caller that already holds the registry's
-    /// lock.
-    pub(super) fn export_overflow_in(&self, tables: &mut Tables) {
+    fn export_plain_overflow(&self, tables: &mut Tables) {
         if self.is_overflow_exported.load(Ordering::Relaxed) || self.has_ended() {
             return;
         }
+        self.begin_overflowing(tables);
         let (registration, labels) = self.overflow.series();
-        let family = &tables.families[&self.definition.name];
-        if self.definition.kind == Kind::UpDownCounter {
-            // Prepare for `balance`: track which label values overflow, and add the family to the
-            // list that `balance_overflows` visits.
-            self.overflowed_hashes.get_or_init(|| Box::new(BloomFilter::new()));
-            let entry =
-                family.dynamic_families.get(self.constant_labels()).expect("it has not ended");
-            tables.overflowed_families.push(std::sync::Arc::downgrade(&entry.family));
-        }
         // The overflow series replaces any series that was registered with the same labels.
-        if let Some(other) = family.live_series(labels).map(|series| series.registration.clone()) {
+        let other = tables.families[self.name()].live_series(labels);
+        if let Some(other) = other.map(|series| series.registration.clone()) {
             tables.remove(&other, labels);
         }
         tables.insert(registration);
         self.is_overflow_exported.store(true, Ordering::Release);
     }
 
-    /// Transfers counts from the overflow series to members whose value is negative because their
-    /// increments were counted in the overflow series.
-    fn balance(&self, cutter: &mut Cutter) {
-        let overflow = self.overflow.slot();
-        let value_of = |cutter: &Cutter, slot| cutter.scalar(slot) as i64;
-        let Some(filter) = self.overflowed_hashes.get() else { return };
-        if value_of(cutter, overflow) <= 0 {
-            return;
+    /// Ends all overflow series, because the family has ended.
+    pub(super) fn end_overflow(&self, tables: &mut Tables) {
+        let Some(overflowed) = self.overflowed.get() else { return };
+        for series in overflowed.series.to_vec() {
+            if series.guard.slot() != self.overflow.slot() {
+                tables.push_ended(series.guard.registration());
+            }
         }
+        // Relaxed: it changes under the registry's lock.
+        if self.is_overflow_exported.load(Ordering::Relaxed) {
+            tables.push_ended(self.overflow.registration());
+        }
+    }
 
+    /// Returns the slot of the overflow series that has had the updates of the member `entry`.
+    fn overflow_slot_of(&self, overflowed: &Overflowed, entry: &MemberState) -> usize {
+        let (_, labels) = entry.guard.series();
+        // A digest cannot be parsed, but is never kept either.
+        let values = self.config.label_names.iter().enumerate().map(|(index, name)| {
+            let text = labels.get(name).unwrap_or_default();
+            self.encoding(index).parse(text).unwrap_or(Packed::text(""))
+        });
+        let (values, mut buffer) = (Vec::from_iter(values), None);
+        let series = self.kept_values(&values, &mut buffer).and_then(|kept| {
+            overflowed.series.find(hash_of(kept), |series| is_key(&series.key, kept))
+        });
+        series.map_or(self.overflow.slot(), |series| series.guard.slot())
+    }
+
+    /// Transfers counts from the overflow series to members whose value is negative because their
+    /// increments were counted there.
+    fn balance(&self, cutter: &mut Cutter) {
+        let value_of = |cutter: &Cutter, slot| cutter.scalar(slot) as i64;
+        let Some(overflowed @ Overflowed { hashes: Some(hashes), .. }) = self.overflowed.get()
+        else {
+            return;
+        };
         let members = self.lock();
-        for entry in &members.states {
-            if !entry.was_added_after_overflow
-                || !members.aliases.keys_of(entry).any(|member| filter.contains(member.hash))
+        for entry in members.states.iter().filter(|entry| entry.was_added_after_overflow) {
+            let slot = entry.guard.slot();
+            if value_of(cutter, slot) >= 0
+                || !members.aliases.keys_of(entry).any(|member| hashes.contains(member.hash))
             {
                 continue;
             }
-            let slot = entry.guard.slot();
+            let overflow = self.overflow_slot_of(overflowed, entry);
             let deficit = value_of(cutter, slot).saturating_neg().min(value_of(cutter, overflow));
             if deficit > 0 {
                 cutter.transfer(overflow, slot, deficit as u64);
@@ -106,5 +361,10 @@ impl RegistryInner {
             |_, family| family.upgrade(),
             |family| family.balance(cutter),
         );
+    }
+
+    /// Returns the names of the families that have refused updates since the last call.
+    pub(crate) fn take_refusing_families(&self) -> BTreeSet<String> {
+        self.with_tables(|tables| std::mem::take(&mut tables.refusing_families))
     }
 }

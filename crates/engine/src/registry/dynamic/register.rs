@@ -2,6 +2,7 @@
 
 use super::encoding::in_declared_order;
 use super::insert::new_series;
+use super::overflow::enum_labels;
 use super::{Config, DynamicFamily, NO_REMOVALS};
 use crate::limits::DEFAULT_FAMILY_LIMIT;
 use crate::logging::{Level, log_message};
@@ -247,6 +248,7 @@ impl DynamicFamily {
         DynamicFamily {
             table: Table::new(),
             definition: definition.clone(),
+            kept_labels: AtomicU32::new(enum_labels(config.encodings)),
             config,
             constant_labels,
             scale: DurationScale::of(definition),
@@ -258,6 +260,7 @@ impl DynamicFamily {
             is_overflow_exported: AtomicBool::new(false),
             pending_removals: AtomicU64::new(NO_REMOVALS),
             is_export_pending: AtomicBool::new(false),
+            has_refused: AtomicBool::new(false),
             has_warned: AtomicBool::new(false),
             has_logged_label_count: AtomicBool::new(false),
             has_logged_shared_text: AtomicBool::new(false),
@@ -265,7 +268,7 @@ impl DynamicFamily {
             has_logged_forgotten_removals: AtomicBool::new(false),
             members: Mutex::default(),
             overflow,
-            overflowed_hashes: OnceBox::new(),
+            overflowed: OnceBox::new(),
             has_ended: AtomicBool::new(false),
             is_pinned: AtomicBool::new(false),
             is_rejected: false,

@@ -74,9 +74,7 @@ impl DynamicFamily {
         if is_pinned {
             return;
         }
-        if self.is_overflow_exported.load(Ordering::Relaxed) {
-            tables.push_ended(self.overflow.registration());
-        }
+        self.end_overflow(tables);
         if let Some(family) = tables.families.get_mut(&self.definition.name) {
             family.dynamic_families.take(self.constant_labels());
         }
@@ -137,7 +135,7 @@ impl DynamicFamily {
 
     /// Whether all label values so far have their own series, which does not expire.
     pub(crate) fn keeps_all_members(&self) -> bool {
-        self.config.expire_after.is_none() && !self.is_overflow_exported.load(Ordering::Relaxed)
+        self.config.expire_after.is_none() && self.overflowed.get().is_none()
     }
 
     /// Records an explicit removal. Call this before removing the member from the table.
@@ -177,6 +175,7 @@ impl DynamicFamily {
         let states = std::mem::take(&mut members.states);
         for entry in &states {
             self.table.remove(&entry.member);
+            members.size.remove(entry.own_labels());
             members.aliases.remove(entry, None, &self.table);
         }
         states

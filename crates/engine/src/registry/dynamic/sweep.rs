@@ -23,6 +23,7 @@ impl DynamicFamily {
     /// Sweeps the family, and requests another sweep if members may be due for removal later.
     /// Called only if a sweep was requested for the family's scope.
     pub(in crate::registry) fn sweep(&self, context: &SweepContext<'_>) {
+        self.report_overflow();
         self.sweep_members(context);
         if self.config.expire_after.is_some()
             || self.pending_removals.load(Ordering::Relaxed) == MUST_SWEEP

@@ -1,0 +1,154 @@
+//! Beyond the limit of a family, no exported number is wrong.
+
+use tachometer::limits::{
+    DEFAULT_FAMILY_LABEL_BYTES, DEFAULT_FAMILY_LIMIT, MAX_LABEL_VALUE_BYTES, MAX_OVERFLOW_SERIES,
+};
+use tachometer::{
+    Counter, Engine, FamilyOf, FloatCounter, IntGauge, MetricBuilder, Registry, Timing,
+    UpDownCounter,
+};
+use tachometer_engine::adapter::keep_in_overflow;
+use test_support::counting::allocations;
+use test_support::process::isolated_stderr;
+use test_support::{manual_engine, render_text, run_isolated};
+
+fn by_tenant<'a>(registry: &'a Registry, name: &str, limit: usize) -> MetricBuilder<'a> {
+    registry.metric(name, "Help.").keys(["tenant", "failed"]).limit(limit)
+}
+
+fn lines(engine: &Engine) -> Vec<String> {
+    render_text(engine).lines().filter(|line| !line.starts_with('#')).map(str::to_owned).collect()
+}
+
+#[test]
+fn overflow_series_keep_their_boolean_labels_in_every_way_of_recording() {
+    let registry = Registry::new();
+    let engine = manual_engine(&registry);
+    let calls: FamilyOf<Counter, (u32, bool)> = by_tenant(&registry, "c", 2).family_of().unwrap();
+    let spent: FamilyOf<FloatCounter, (u32, bool)> =
+        by_tenant(&registry, "f", 2).family_of().unwrap();
+    let times: FamilyOf<Timing, (u32, bool)> = by_tenant(&registry, "t", 2).family_of().unwrap();
+    for failed in [false, true] {
+        for tenant in 0..10 {
+            calls.at((tenant, failed)).inc();
+            calls.handle((tenant, failed)).add(2);
+            spent.at((tenant, failed)).add(0.5);
+            times.at((tenant, failed)).time(|| ());
+            times.at((tenant, failed)).start_owned().stop();
+        }
+    }
+    assert_eq!(allocations(|| calls.at((99, true)).add(0)), 0);
+    let now = engine.refresh();
+    for failed in ["false", "true"] {
+        let labels = [("failed", failed)];
+        assert_eq!(now.counter_with("c", &labels), Ok(30));
+        assert_eq!(now.histogram_with("t", &labels).unwrap().count(), 20);
+    }
+    assert_eq!(now.select("c", &[]).count(), 4);
+    assert!(lines(&engine).contains(&r#"f{failed="true",overflow="true"} 5"#.to_owned()));
+
+    calls.unregister();
+    engine.refresh();
+    assert_eq!(engine.refresh().select("c", &[]).count(), 0);
+}
+
+#[test]
+fn the_overflow_series_of_a_family_are_bounded() {
+    let registry = Registry::new();
+    let calls: FamilyOf<Counter, [String; 2]> = by_tenant(&registry, "c", 0).family_of().unwrap();
+    keep_in_overflow(&calls, &[1]);
+    calls.at(["a", ""]).inc();
+    for kind in 0..MAX_OVERFLOW_SERIES + 9 {
+        calls.at(["a", &kind.to_string()]).inc();
+    }
+    let now = manual_engine(&registry).refresh();
+    assert_eq!(now.len(), MAX_OVERFLOW_SERIES);
+    assert_eq!(now.counter("c"), Ok(MAX_OVERFLOW_SERIES as u64 + 10));
+    assert_eq!(now.counter_with("c", &[("failed", "")]), Ok(11));
+}
+
+#[test]
+fn a_decrement_is_taken_from_the_overflow_series_that_has_its_increment() {
+    let registry = Registry::new();
+    let engine = manual_engine(&registry);
+    let open: FamilyOf<UpDownCounter, (u32, bool)> =
+        by_tenant(&registry, "m", 1).family_of().unwrap();
+    for labels in [(0, false), (1, false), (2, true)] {
+        open.at(labels).inc();
+    }
+    open.remove((0, false));
+    engine.refresh();
+    open.at((2, true)).dec();
+    let mut lines = lines(&engine);
+    lines.sort();
+    let expected = [
+        r#"m{failed="false",overflow="true"} 1"#,
+        r#"m{failed="true",overflow="true"} 0"#,
+        r#"m{failed="true",tenant="2"} 0"#,
+    ];
+    assert_eq!(lines, expected);
+}
+
+#[test]
+fn gauges_and_totals_without_a_series_are_dropped_and_reported() {
+    run_isolated(|| {
+        let registry = Registry::new();
+        let engine = manual_engine(&registry);
+        let metric = |name| registry.metric(name, "Help.").keys(["id"]).limit(1);
+        let lag: FamilyOf<IntGauge, u32> = metric("lag").family_of().unwrap();
+        let read: FamilyOf<Counter, u32> = metric("read_total").family_of().unwrap();
+        for id in 0..3 {
+            lag.at(id).set(7 + id);
+            read.at(id).advance_to(100 + u64::from(id));
+        }
+        let _guard = lag.at(3).track(1);
+        let refused = lag.handle(4);
+        refused.set(5);
+        assert_eq!((refused.value(), lag.at(1).value()), (0, 0));
+        assert_eq!(lines(&engine), [r#"lag{id="0"} 7"#, r#"read_total{id="0"} 100"#]);
+        let problems = crate::degraded::problems(&engine).join("\n");
+        assert!(problems.contains("are dropped from lag, read_total:"), "{problems}");
+
+        read.handle(5).advance_to(500);
+        assert_eq!(engine.refresh().counter("read_total"), Ok(100));
+    });
+}
+
+#[test]
+fn the_default_limit_warns_once_and_names_the_label_with_the_most_values() {
+    let stderr = isolated_stderr(|| {
+        let registry = Registry::new();
+        let metric = |name| registry.metric(name, "Help.").keys(["kind", "user"]);
+        let logins: FamilyOf<Counter, (u8, usize)> = metric("logins_total").family_of().unwrap();
+        let chosen: FamilyOf<Counter, (u8, usize)> =
+            metric("chosen_total").limit(2_000).family_of().unwrap();
+        for user in 0..=DEFAULT_FAMILY_LIMIT {
+            logins.at((user as u8, user)).inc();
+            chosen.at((user as u8, user % 1_024)).inc();
+        }
+        let now = manual_engine(&registry).refresh();
+        assert_eq!(now.select("logins_total", &[]).count(), 50_001);
+        assert_eq!(now.counter_with("logins_total", &[("overflow", "true")]), Ok(1));
+    });
+    let Some(stderr) = stderr else { return };
+    let warning = r#""logins_total" has 1000 series, and its label "user" has the most values"#;
+    assert!(stderr.contains(warning), "{stderr}");
+    assert_eq!(stderr.matches("has the most values").count(), 1, "{stderr}");
+}
+
+#[test]
+fn the_default_limit_bounds_the_bytes_of_label_values() {
+    run_isolated(|| {
+        let registry = Registry::new();
+        let hits: FamilyOf<Counter, String> =
+            registry.metric("hits_total", "Hits.").keys(["url"]).family_of().unwrap();
+        let url = |number: usize| format!("{number:0MAX_LABEL_VALUE_BYTES$}");
+        let fitting = DEFAULT_FAMILY_LABEL_BYTES / MAX_LABEL_VALUE_BYTES;
+        (0..fitting + 5).for_each(|number| hits.at(&url(number)).inc());
+        assert!(hits.remove(&url(0)));
+        hits.at("short").inc();
+        let now = manual_engine(&registry).refresh();
+        assert_eq!(now.counter_with("hits_total", &[("overflow", "true")]), Ok(5));
+        assert_eq!(now.counter_with("hits_total", &[("url", "short")]), Ok(1));
+    });
+}
