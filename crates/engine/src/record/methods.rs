@@ -67,16 +67,17 @@ macro_rules! counter_methods {
             self.add(n);
         }
 
-        /// Raises the count to `total`, to follow a total that something else keeps. A lower
-        /// `total` changes nothing.
+        /// Follows a total that something else keeps: raises the count by what `total` has risen.
+        ///
+        /// One lower total changes nothing, because another thread may have overtaken it. If a thread
+        /// passes two totals in succession that are both over a tenth below the highest, the source
+        /// has reset. The counter then rises by the new total, and follows it from there. So pass
+        /// each total soon after reading it, and do not also [add](Self::add) to the counter.
         ///
         /// This [reads](Self::value) the counter, and takes a lock to raise it. If several threads
         /// call it, they must do so outside any [group](crate::group).
         ///
-        /// It cannot follow a total that resets, or several totals in a family's overflow series.
-        /// A total that is over a tenth too low logs a warning, at most once for each counter and 64
-        /// times in the process. The first total for an overflow series also logs one. To follow a
-        /// total that resets, [add](Self::add) the differences instead.
+        /// A total whose label values are beyond the limit of their family is dropped.
         #[inline]
         #[doc(alias = "absolute")]
         pub fn advance_to($($by)? self, total: u64) {

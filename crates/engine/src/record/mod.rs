@@ -13,6 +13,7 @@
 //! slots valid: a slot is not released for reuse while its handle, or a reference that borrows the
 //! handle, exists.
 
+mod advance;
 pub(crate) mod builder;
 pub(crate) mod bundle;
 pub(crate) mod computed_buckets;

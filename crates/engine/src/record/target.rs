@@ -1,7 +1,8 @@
 //! What every way of recording has in common: a [`Target`] finds a series, and a [`Change`] says
 //! what to do to it. The public methods in [`methods`](super::methods) combine the two.
 
-use super::counter::{add_slowly, advance};
+use super::advance::advance;
+use super::counter::add_slowly;
 use super::current_trace::TraceIds;
 use super::float::cells::{ExactBuckets, Observation, TracedObservation, seconds_of};
 use super::gauge::change_slowly;

@@ -384,6 +384,12 @@ impl SlotGuard {
         owners.iter().map(SlotGuard::registration)
     }
 
+    /// The registration that owns `slot`, among those whose slots this guard holds.
+    pub(crate) fn owner_of(&self, slot: usize) -> Option<&Arc<Registration>> {
+        let has_slot = |range: SlotRange| (range.slot..range.slot + range.len).contains(&slot);
+        self.owners().find(|owner| owner.range().is_some_and(has_slot))
+    }
+
     /// Whether the series was unregistered.
     pub(crate) fn is_unregistered(&self) -> bool {
         self.owners().any(|registration| registration.has(Flag::Ended))

@@ -190,12 +190,8 @@ fn a_counter_says_what_it_cannot_follow_or_add() {
     let stderr = isolated_stderr(|| {
         let registry = Registry::new();
         let reads = registry.counter("reads_total", "Reads.").unwrap();
-        reads.advance_to(100);
-        reads.advance_to(99);
-        reads.advance_to(60);
-        reads.advance_to(70);
         reads.inc_by(-1);
-        assert_eq!(reads.value(), 100);
+        assert_eq!(reads.value(), 0);
 
         let by_disk = registry.metric("by_disk_total", "Reads.").keys(["disk"]).limit(1);
         let by_disk: FamilyOf<Counter, u8> = by_disk.family_of().unwrap();
@@ -204,31 +200,35 @@ fn a_counter_says_what_it_cannot_follow_or_add() {
         }
     });
     let Some(stderr) = stderr else { return };
-    let expected = [
-        "`advance_to(60)` left the counter \"reads_total\" at 100",
-        "ignored -1",
-        "\"by_disk_total\" is full",
-    ];
-    for message in expected {
+    for message in ["ignored -1", "\"by_disk_total\" is full"] {
         assert_eq!(stderr.matches(message).count(), 1, "{stderr}");
     }
-    assert_eq!(stderr.matches("left the counter").count(), 1, "{stderr}");
 }
 
 #[test]
-fn the_reset_of_one_total_does_not_silence_that_of_another() {
-    let stderr = isolated_stderr(|| {
-        let registry = Registry::new();
-        let counters = ["reads_total", "writes_total"].map(|name| registry.counter(name, "Calls."));
-        for counter in counters.map(Result::unwrap) {
-            for total in [100, 1, 2] {
-                counter.advance_to(total);
-            }
+fn a_counter_follows_a_source_that_resets() {
+    let registry = Registry::new();
+    let reads = registry.counter("reads_total", "Reads.").unwrap();
+    let by_disk: FamilyOf<Counter, u8> =
+        registry.metric("by_disk_total", "Reads.").keys(["disk"]).family_of().unwrap();
+    let stale = [(1_000, 1_000), (990, 1_000), (980, 1_000), (10, 1_000), (1_010, 1_010)];
+    let resets = [(20, 1_010), (30, 1_040), (5_000, 6_010), (0, 6_010), (0, 6_010), (7, 6_017)];
+    for (total, count) in stale.into_iter().chain(resets) {
+        reads.advance_to(total);
+        by_disk.at(0).advance_to(total);
+        assert_eq!([reads.value(), by_disk.at(0).value()], [count; 2], "at {total}");
+    }
+}
+
+#[test]
+fn a_counter_does_not_inherit_the_reset_of_an_earlier_one() {
+    for _ in 0..5_000 {
+        let reads = Registry::new().counter("reads_total", "Reads.").unwrap();
+        for total in [100, 1, 2] {
+            reads.advance_to(total);
         }
-    });
-    let Some(stderr) = stderr else { return };
-    for name in ["reads_total", "writes_total"] {
-        assert_eq!(stderr.matches(name).count(), 1, "{stderr}");
+        assert_eq!(reads.value(), 102);
+        reads.unregister();
     }
 }
 

@@ -243,12 +243,13 @@ fn an_integer_gauge_counts_and_tracks() {
 #[test]
 fn a_counter_follows_a_total_from_many_threads() {
     let counter = Log::register(&Registry::new()).unwrap().commits;
+    let total = std::sync::atomic::AtomicU64::new(1);
+    let read = || total.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
     std::thread::scope(|scope| {
         for _ in 0..4 {
-            scope.spawn(|| (0..=5_000).for_each(|total| counter.advance_to(total)));
+            scope.spawn(|| (0..1_250).for_each(|_| counter.advance_to(read())));
         }
     });
-    counter.advance_to(7);
     assert_eq!(counter.value(), 5_000);
 }
 

@@ -3,7 +3,7 @@
 use super::element::Element;
 use super::table::SeriesTable;
 use crate::Kind;
-use crate::record::counter::advance;
+use crate::record::advance::advance;
 use crate::record::owned::OwnedSeries;
 use crate::record::target::{Change, IfMissing, Record, Storage, Target, update_unless_ended};
 use crate::registry::SlotGuard;
