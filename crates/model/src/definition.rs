@@ -115,7 +115,8 @@ pub const fn shape_of(precision: Precision) -> Shape {
     precision.shape()
 }
 
-/// A metric's definition. Two registrations of the same name must have identical definitions.
+/// A metric's definition. Two registrations of the same name may differ only in their help text, and
+/// the first one's is exported.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Definition {
     /// The full name, prefix and suffixes included.
@@ -165,6 +166,9 @@ pub trait DefinitionExt {
 
     /// Checks name, unit, help and buckets.
     fn check(&self) -> Result<(), Error>;
+
+    /// Whether both define the same metric. They may differ in their help text.
+    fn is_same_metric(&self, other: &Self) -> bool;
 
     /// Returns the bounds that a histogram exports, in the exported unit.
     fn bounds(&self) -> &'static [f64];
@@ -220,6 +224,12 @@ impl DefinitionExt for Definition {
             }
             _ => check_buckets(self.buckets, &self.name),
         }
+    }
+
+    fn is_same_metric(&self, other: &Definition) -> bool {
+        let Definition { name, help: _, kind, unit, precision, buckets } = self;
+        (name, *kind, *unit) == (&other.name, other.kind, other.unit)
+            && (*precision, *buckets) == (other.precision, other.buckets)
     }
 
     fn bounds(&self) -> &'static [f64] {

@@ -118,9 +118,14 @@ impl Registry {
         let definition = tables.define(definition, self.gives_way);
         if let Some(series) = tables.families[&definition.name].live_series(labels) {
             return match (&source, series.source()) {
-                (ValueSource::Callback(_), _) => Err(Error::Conflict {
-                    existing: format!("{definition} with labels {:?}", labels.to_labels()),
-                    refused: format!("a callback for the same series ({definition})"),
+                (ValueSource::Callback(_), _) => Err(Error::InvalidSetting {
+                    setting: "gauge_from",
+                    reason: format!(
+                        "{:?} already has a series with the labels {:?}; unregister its scope, or \
+                         call `unregister_series`, before you give it a callback",
+                        definition.name,
+                        labels.to_labels()
+                    ),
                 }),
                 (_, ValueSource::Process(_) | ValueSource::One) => Ok(()),
                 _ => Err(Error::Conflict {

@@ -109,7 +109,7 @@ impl Tables {
         }
         gauge.check()?;
         self.displace_placeholders(gauge, None);
-        self.check_conflicts(gauge)?;
+        self.check_identical(gauge)?;
         let family = &self.families[&histogram];
         let gauges = self.families.get(&gauge.name);
         let missing = family.series.iter().map(|series| series.labels());

@@ -125,8 +125,10 @@ impl Tables {
             GivesWay::ToApplication => {
                 self.displace_placeholders(definition, None);
                 if self.is_imported_from_application(&definition.name) {
-                    self.check_conflicts(definition)?;
+                    self.check_identical(definition)?;
                 }
+                self.evict_conflicting(definition);
+                return self.check_identical(definition);
             }
             GivesWay::ToAll(_) => {
                 if let Some(other) = self.families.get(&definition.name) {
@@ -138,6 +140,18 @@ impl Tables {
         }
         self.evict_conflicting(definition);
         self.check_conflicts(definition)
+    }
+
+    /// Like [`Tables::check_conflicts`], but the help text must match too. An application's metric
+    /// with its own text is a second measurement of the same thing, so sharing would count twice.
+    pub(super) fn check_identical(&self, definition: &Definition) -> Result<(), Error> {
+        match self.families.get(&definition.name) {
+            Some(other) if *other.definition != *definition => {
+                let existing = other.definition.to_string();
+                Err(Error::Conflict { existing, refused: definition.to_string() })
+            }
+            _ => self.check_conflicts(definition),
+        }
     }
 
     /// Whether the metric `name` has standalone series, or has displaced a metric before. Other

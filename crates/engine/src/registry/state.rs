@@ -29,7 +29,7 @@ use std::sync::{Arc, Mutex, Weak};
 use tachometer_kernel::locks;
 use tachometer_kernel::sync::reentrancy::{BusyMutexGuard, lock};
 use tachometer_kernel::time::Instant;
-use tachometer_model::definition::{as_exported, is_cumulative, is_histogram};
+use tachometer_model::definition::{DefinitionExt as _, as_exported, is_cumulative, is_histogram};
 use tachometer_model::durations::DurationScale;
 use tachometer_model::layout::{Labels, ValueSource, next_id};
 use tachometer_model::snapshot::Snapshot;
@@ -229,7 +229,7 @@ impl Tables {
     /// Checks that `definition` does not conflict with a registered family.
     pub(crate) fn check_conflicts(&self, definition: &Definition) -> Result<(), Error> {
         let other = match self.families.get(&definition.name) {
-            Some(family) => (*family.definition != *definition).then_some(family),
+            Some(family) => (!family.definition.is_same_metric(definition)).then_some(family),
             None => self.sample_name_owners(definition).next(),
         };
         let Some(other) = other else { return Ok(()) };

@@ -41,13 +41,17 @@ impl Registry {
             let family = tables.families.get(&definition.name);
             let mut others = family.into_iter().chain(tables.sample_name_owners(definition));
             if let Some(other) = others.find(stays)
-                && *other.definition != *definition
+                && !other.definition.is_same_metric(definition)
             {
                 let existing = other.definition.to_string();
                 return Err(Error::Conflict { existing, refused: definition.to_string() });
             }
             let is_reused = |family: &&MetricFamily| {
-                *family.definition == *definition && !tables.is_placeholder(family)
+                if stays(family) {
+                    family.definition.is_same_metric(definition)
+                } else {
+                    *family.definition == *definition && !tables.is_placeholder(family)
+                }
             };
             let Some(family) = family.filter(is_reused) else {
                 return Ok(false);

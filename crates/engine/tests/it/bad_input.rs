@@ -148,17 +148,16 @@ fn a_conflict_reports_both_definitions() {
         (metric("Waited.").up_down_counter().unwrap_err(), "up-down counter \"wait_seconds\""),
         (metric("Waited.").gauge_from(|| 0.0).unwrap_err(), "gauge \"wait_seconds\""),
         (metric("Waited.").unit(Unit::Seconds).histogram().unwrap_err(), "unit Seconds"),
-        (metric("Waited long.").histogram().unwrap_err(), "help \"Waited long.\""),
         (
             metric("Waited.").precision(Precision::Three).histogram().unwrap_err(),
             "3 significant figures",
         ),
         (metric("Waited.").buckets(COARSE).histogram().unwrap_err(), "[0.1, 1.0]"),
         (
-            metric("Waited!").keys(["q"]).family_of::<Histogram, [String; 1]>().unwrap_err(),
+            metric("Waited!").keys(["q"]).family_of::<Counter, [String; 1]>().unwrap_err(),
             "help \"Waited!\"",
         ),
-        (metric("Waited?").enum_family::<Histogram, Color>().unwrap_err(), "help \"Waited?\""),
+        (metric("Waited?").enum_family::<Counter, Color>().unwrap_err(), "help \"Waited?\""),
     ];
     for (error, difference) in refused {
         let Error::Conflict { existing, refused } = &error else { panic!("{error:?}") };
@@ -170,6 +169,20 @@ fn a_conflict_reports_both_definitions() {
         assert!(text.contains("rename one of them, or make the definitions identical"), "{text}");
     }
     assert_eq!(manual_engine(&registry).refresh().len(), 2);
+}
+
+#[test]
+fn definitions_that_differ_only_in_their_help_text_share_a_series() {
+    let registry = Registry::new();
+    for help in ["Errors.", "Number of errors."] {
+        registry.counter("errors_total", help).unwrap().add(50);
+        let by_peer = registry.metric("sent_total", help).keys(["peer"]);
+        by_peer.family_of::<Counter, u8>().unwrap().at(1).inc();
+    }
+    let text = render_text(&manual_engine(&registry));
+    for line in ["# HELP errors_total Errors.\n", "errors_total 100\n", "{peer=\"1\"} 2\n"] {
+        assert!(text.contains(line), "{text}");
+    }
 }
 
 #[test]
@@ -198,7 +211,8 @@ fn a_series_cannot_be_registered_in_two_ways() {
     let registry = Registry::new();
     let gauge = || registry.metric("level", "Read.").label("tank", "a");
     gauge().gauge_from(|| 1.0).unwrap();
-    assert!(matches!(gauge().gauge_from(|| 2.0).unwrap_err(), Error::Conflict { .. }));
+    let error = gauge().gauge_from(|| 2.0).unwrap_err().to_string();
+    assert!(error.contains("call `unregister_series`"), "{error}");
     assert!(matches!(gauge().gauge().unwrap_err(), Error::Conflict { .. }));
     let metric = || registry.metric("by_color_total", "By color.");
     metric().label("color", "red").counter().unwrap().inc();

@@ -19,7 +19,7 @@ fn leaked(text: String) -> &'static str {
 }
 
 static GOOD: Counter = Counter::new("good_total", "A definition.");
-static BAD_HELP: Counter = Counter::new("good_total", "Another definition.");
+static BAD_KIND: UpDownCounter = UpDownCounter::new("good_total", "Another definition.");
 static BAD_NAME: Histogram = Histogram::new("9-bad", "Its name is wrong.");
 static BAD_UNIT: UpDownCounter = UpDownCounter::new("bad_unit", "No suffix.").unit(Unit::Bytes);
 static BAD_GAUGE: Gauge = Gauge::new("bad gauge", "A space.");
@@ -39,8 +39,8 @@ fn a_rejected_static_handle_is_listed_and_its_updates_are_counted() {
         let registry = Registry::global();
         let engine = manual_engine_with_own_metrics(registry);
         GOOD.add(1);
-        BAD_HELP.add(20);
-        BAD_HELP.clone().add(1);
+        BAD_KIND.add(20);
+        BAD_KIND.clone().add(1);
         for value in 0..5 {
             BAD_NAME.record(value);
         }
@@ -55,7 +55,7 @@ fn a_rejected_static_handle_is_listed_and_its_updates_are_counted() {
         BAD_LEVELS.at(["a"]).set(1.0);
         BY_PEER.at(["a"]).add(2);
         BY_NODE.at(["a"]).add(3);
-        for error in [BAD_HELP.register().unwrap_err(), BY_NODE.register().unwrap_err()] {
+        for error in [BAD_KIND.register().unwrap_err(), BY_NODE.register().unwrap_err()] {
             assert!(matches!(error, Error::Conflict { .. }), "register() gives the error itself");
         }
         let rejected = registry.rejected();
@@ -82,7 +82,7 @@ fn a_rejected_static_handle_is_listed_and_its_updates_are_counted() {
         // A counter reports the sum of its increments, and a histogram its number of values. An
         // up-down counter always reports 0.
         for (name, count) in [
-            ("good_total", "21"),
+            ("good_total", "0"),
             ("9-bad", "5"),
             ("bad_unit", "0"),
             ("bad-enum", "14"),
