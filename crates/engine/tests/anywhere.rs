@@ -166,8 +166,7 @@ fn record_in_every_kind(size: u64) {
     static GROUPED: Histogram = Histogram::new("grouped", "H.");
     static LEVEL: Gauge = Gauge::new("level", "H.");
     static STATE: StateSet<Size> = StateSet::new("state", "H.");
-    static REFUSED: FamilyOf<Histogram, [String; 1]> =
-        FamilyOf::new("not a name", "H.").keys(&["pool"]);
+    static REFUSED: FamilyOf<Histogram, [String; 1]> = FamilyOf::new("level", "H.").keys(&["pool"]);
 
     let pool = [POOLS[CURRENT_POOL.load(Relaxed) as usize % POOLS.len()]];
     let timer = TIMED.start();

@@ -78,3 +78,10 @@ pub fn render_text(engine: &Engine) -> String {
     tachometer::TextEncoder::new().encode(&engine.refresh(), &mut body);
     String::from_utf8(body).expect("the text format is UTF-8")
 }
+
+/// Gives `name` to a family of float counters in the global registry, so that a `static` of any other
+/// kind with that name is rejected. The family has no series.
+pub fn occupy_name(name: &str) {
+    let metric = Registry::global().metric(name, "Occupies the name.").keys(["key"]);
+    metric.family_of::<tachometer::FloatCounter, u8>().expect("the name is free");
+}

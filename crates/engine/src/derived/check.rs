@@ -7,6 +7,7 @@
 use super::description::{DynamicLabels, Field, Leaf, Shape, Struct, as_prefix, suffix_of};
 use super::text::{Text, is_same};
 use crate::limits::{MAX_BUCKETS, MAX_HELP_BYTES, MAX_NAME_BYTES};
+use crate::record::mistakes::OTHER_UNITS;
 use crate::{Kind, Unit};
 
 /// Returns from a check with a message made of these parts.
@@ -26,24 +27,6 @@ macro_rules! require {
 }
 
 const NAME_ADVICE: &str = "write ASCII letters, digits and `_`, and start with a letter";
-
-/// The endings of a name that claim another unit than seconds.
-const OTHER_UNITS: &[&str] = &[
-    "_ns",
-    "_nanos",
-    "_nanoseconds",
-    "_us",
-    "_micros",
-    "_microseconds",
-    "_ms",
-    "_millis",
-    "_milliseconds",
-    "_minutes",
-    "_hours",
-    "_days",
-    "_bytes",
-    "_ratio",
-];
 
 /// The name of a metric, in a form that is quick to compare. The compiler interprets this code, and
 /// compares every pair of a struct's names.

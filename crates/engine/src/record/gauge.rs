@@ -58,6 +58,7 @@ pub struct IntGauge(pub(crate) Gauge);
 
 impl IntGauge {
     /// Creates a handle for use in a `static`; see [`Gauge::new`].
+    #[track_caller]
     pub const fn new(name: &'static str, help: &'static str) -> Self {
         IntGauge(Gauge::new(name, help))
     }

@@ -7,6 +7,7 @@
 
 use super::ignored::Setter;
 use super::metadata::Metadata;
+use super::mistakes::{check_metric, check_unit};
 use super::target::{Change, IfMissing, Target};
 use crate::options::Options;
 use crate::registry::allocation::Place;
@@ -48,7 +49,9 @@ impl RawHandle {
         RawHandle { binding: Binding::new(route), metadata }
     }
 
+    #[track_caller]
     pub(crate) const fn unbound(name: &'static str, help: &'static str) -> Self {
+        check_metric(name, help);
         Self::new(Route::UNBOUND, Metadata::declared(name, help))
     }
 
@@ -189,6 +192,7 @@ impl RawHandle {
     #[track_caller]
     pub(crate) const fn set_unit(&mut self, unit: Unit) {
         if self.accepts(Setter::Unit) {
+            check_unit(self.metadata.name(), unit);
             self.metadata.set_unit(unit);
         }
     }
@@ -330,9 +334,15 @@ macro_rules! scalar_handle {
             /// Creates a handle for use in a `static`. It registers itself in
             /// [`Registry::global`](crate::Registry::global) on first use.
             ///
-            /// If the registry rejects the name or definition,
+            /// If the registry rejects the definition,
             /// [`Registry::rejected`](crate::Registry::rejected) reports it. Call
             /// [`Self::register`] at startup to receive the error directly.
+            ///
+            /// # Panics
+            /// Panics if the name is invalid or the help text is too long, so such a `static` does
+            /// not compile. The setters do the same for a unit that the name lacks, for bounds that
+            /// are out of order, and for invalid names of labels.
+            #[track_caller]
             pub const fn new(name: &'static str, help: &'static str) -> Self {
                 Self { raw: $crate::record::handle::RawHandle::unbound(name, help) }
             }
@@ -350,8 +360,7 @@ macro_rules! scalar_handle {
             /// first use.
             ///
             /// # Errors
-            /// Returns an error if the name is invalid or is already registered with a different
-            /// definition.
+            /// Returns an error if the name is already registered with a different definition.
             pub fn register(&self) -> Result<(), $crate::Error> {
                 let kind = $crate::Kind::$name;
                 self.raw.register(kind, &$crate::Buckets::Auto, $crate::record::handle::single_series)
@@ -438,6 +447,7 @@ macro_rules! histogram_setters {
         #[track_caller]
         pub const fn buckets(mut self, buckets: $crate::Buckets) -> Self {
             if self.raw.accepts($crate::record::ignored::Setter::Buckets) {
+                $crate::record::mistakes::check_buckets(buckets);
                 self.buckets = buckets;
             }
             self

@@ -82,9 +82,13 @@ impl Histogram {
     /// Creates a handle for use in a `static`. It registers itself in
     /// [`Registry::global`](crate::Registry::global) on first use.
     ///
-    /// If the registry rejects the name or definition,
+    /// If the registry rejects the definition,
     /// [`Registry::rejected`](crate::Registry::rejected) reports it. Call [`Histogram::register`]
     /// at startup to receive the error directly.
+    ///
+    /// # Panics
+    /// See [`Counter::new`](crate::Counter::new).
+    #[track_caller]
     pub const fn new(name: &'static str, help: &'static str) -> Self {
         Histogram::from_raw(RawHandle::unbound(name, help))
     }

@@ -145,7 +145,7 @@ impl Metadata {
     }
 
     /// The declared name; empty for a handle from a registry.
-    pub(super) fn name(&self) -> &'static str {
+    pub(super) const fn name(&self) -> &'static str {
         // SAFETY: without a slot guard, `name_or_guard` points to the name. With a slot guard, the
         // length is zero and the pointer is not null.
         unsafe { text(self.name_or_guard, self.get(NAME_LEN)) }
@@ -185,7 +185,7 @@ impl Metadata {
 ///
 /// # Safety
 /// `start` must be non-null and point to `len` bytes of static UTF-8.
-unsafe fn text(start: *const u8, len: u32) -> &'static str {
+const unsafe fn text(start: *const u8, len: u32) -> &'static str {
     // SAFETY: guaranteed by the caller.
     unsafe { std::str::from_utf8_unchecked(std::slice::from_raw_parts(start, len as usize)) }
 }

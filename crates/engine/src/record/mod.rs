@@ -35,6 +35,7 @@ pub(crate) mod lease;
 #[allow(unsafe_code)]
 mod metadata;
 mod methods;
+pub(crate) mod mistakes;
 pub(crate) mod operations;
 pub(crate) mod outlet;
 mod owned;

@@ -42,6 +42,7 @@ impl<S: LabelEnum> StateSet<S> {
     /// Creates a handle for use in a `static`. It registers itself in
     /// [`Registry::global`](crate::Registry::global) on first use. See
     /// [`Gauge::new`](crate::Gauge::new).
+    #[track_caller]
     pub const fn new(name: &'static str, help: &'static str) -> Self {
         StateSet { raw: RawHandle::unbound(name, help), states: PhantomData }
     }

@@ -1,6 +1,7 @@
 //! `Timing`: a histogram of durations.
 
 use super::methods::prelude::*;
+use super::mistakes::check_timing;
 use super::target::Change;
 use super::timer::TimerTarget;
 use crate::options::Options;
@@ -56,11 +57,21 @@ impl MetricBuilder<'_> {
 
 impl Timing {
     /// Creates a handle for use in a `static`; see [`Histogram::new`].
+    ///
+    /// # Panics
+    /// Also panics if the name ends in another unit than seconds:
+    ///
+    /// ```compile_fail,E0080
+    /// static JOB: tachometer::Timing = tachometer::Timing::new("job_duration_ms", "Time of a job.");
+    /// ```
+    #[track_caller]
     pub const fn new(name: &'static str, help: &'static str) -> Self {
+        check_timing(name);
         Timing(Histogram::new(name, help).unit(Unit::Nanoseconds))
     }
 
     /// Like [`Timing::new`], with the upper `bounds`, which are in seconds.
+    #[track_caller]
     pub const fn with_buckets(
         name: &'static str,
         help: &'static str,

@@ -195,12 +195,13 @@ fn a_full_summary_is_advised_only_settings_that_it_has() {
 #[test]
 fn a_refused_static_and_a_panicking_callback_degrade_monitoring() {
     run_isolated(|| {
-        static REFUSED: Counter = Counter::new("has a space", "Refused.");
+        static REFUSED: Counter = Counter::new("taken", "Refused.");
         let engine = test_support::manual_engine(Registry::global());
+        test_support::occupy_name("taken");
         REFUSED.inc();
         engine.refresh();
         let [refused] = &problems(&engine)[..] else { panic!("one problem") };
-        assert!(refused.ends_with(": has a space"), "{refused}");
+        assert!(refused.ends_with(": taken"), "{refused}");
         Registry::global().before_snapshots(|| panic!("on purpose"));
         engine.refresh();
         assert!(problems(&engine)[1].contains("callback panicked"));

@@ -149,12 +149,13 @@ struct UnusedHandles {
 impl UnusedHandles {
     fn new(round: usize) -> &'static UnusedHandles {
         let name = |what: &str| leaked(format!("fresh_{what}_{round}"));
+        test_support::occupy_name(name("refused"));
         Box::leak(Box::new(UnusedHandles {
             count: Counter::new(name("count"), "Counted."),
             values: Histogram::new(name("values"), "Values."),
             colors: EnumFamily::new(name("colors"), "By color."),
             peers: FamilyOf::new(name("peers"), "By peer.").keys(&["peer"]),
-            refused: Counter::new(leaked(format!("fresh-refused-{round}")), "A dash."),
+            refused: Counter::new(name("refused"), "Its name is taken."),
         }))
     }
 }
@@ -197,7 +198,7 @@ fn check_first_uses(now: &Snapshot, round: usize, threads: u64) {
     let red = now.counter_with(&name("colors"), &[("color", "red")]).unwrap();
     assert_eq!((red, now.counter(&name("colors")).unwrap()), (threads / 2, threads));
     assert_eq!(now.histogram(&name("peers")).unwrap().count(), threads);
-    let refused = format!("fresh-refused-{round}");
+    let refused = name("refused");
     let counted = now.rejected_records().iter().find(|(name, _)| *name == refused);
     assert_eq!(counted.map(|(_, count)| *count), Some(threads));
 }

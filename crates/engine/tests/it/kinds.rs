@@ -98,22 +98,23 @@ fn every_snapshot_has_exactly_one_state() {
 }
 
 static STATIC: StateSet<Role> = StateSet::new("static_role", "The role.");
-static REFUSED: StateSet<Role> = StateSet::new("refused role", "A name that is none.");
+static REFUSED: StateSet<Role> = StateSet::new("refused_role", "Its name is taken.");
 
 #[test]
 fn static_state_sets_register_or_are_listed_as_rejected() {
     run_isolated(|| {
         STATIC.register().unwrap();
         STATIC.set(Role::Candidate);
+        test_support::occupy_name("refused_role");
         REFUSED.set(Role::Leader);
         assert!(STATIC.is(Role::Candidate));
         assert!(REFUSED.register().is_err());
-        assert!(Registry::global().rejected().iter().any(|r| r.name == "refused role"));
+        assert!(Registry::global().rejected().iter().any(|r| r.name == "refused_role"));
         let engine = manual_engine(Registry::global());
         let now = engine.refresh();
         assert_eq!(active_states(&now, "static_role"), ["candidate"]);
         assert!(
-            now.rejected_records().contains(&("refused role".to_owned(), 0)),
+            now.rejected_records().contains(&("refused_role".to_owned(), 0)),
             "a rejected state set counts no updates"
         );
     });

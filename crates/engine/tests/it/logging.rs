@@ -14,7 +14,7 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 
 static ENGINE: OnceLock<Engine> = OnceLock::new();
 static LINES: Counter = Counter::new("lines_total", "Lines that were logged.");
-static REFUSED: Counter = Counter::new("refused total", "A name with a space.");
+static REFUSED: Counter = Counter::new("refused_total", "Its name is taken.");
 
 /// A logger for both `log` and `tracing`. It holds a lock for each line, and records and reads
 /// metrics while holding the lock. It sends each line to the test as `(source, message)`, where the
@@ -84,7 +84,7 @@ fn without_stderr_output(body: impl FnOnce()) {
     }
 }
 
-/// Causes two problems: it uses an invalid metric inside a group of updates, and keeps the group
+/// Causes two problems: it uses a rejected metric inside a group of updates, and keeps the group
 /// open so that snapshots are delayed. Asserts that both are logged through `backend`.
 fn assert_problems_are_logged(backend: &str, lines: &Receiver<(String, String)>) {
     let assert_next_line = |level: &str, expected_text: &str| {
@@ -94,6 +94,7 @@ fn assert_problems_are_logged(backend: &str, lines: &Receiver<(String, String)>)
             "{source} {line}"
         );
     };
+    test_support::occupy_name("refused_total");
     let interval = Duration::from_millis(20);
     let engine = Engine::builder().interval(interval).cut_timeout(Duration::from_millis(1));
     ENGINE.set(engine.start().unwrap()).unwrap();
@@ -104,7 +105,7 @@ fn assert_problems_are_logged(backend: &str, lines: &Receiver<(String, String)>)
     both.sort();
     let [(error, refused), (warning, delayed)] = both;
     assert_eq!(error, format!("{backend} tachometer ERROR"));
-    assert!(refused.starts_with("the metric \"refused total\" is refused: "), "{refused}");
+    assert!(refused.starts_with("the metric \"refused_total\" is refused: "), "{refused}");
     assert_eq!(warning, format!("{backend} tachometer WARN"));
     assert!(delayed.starts_with("snapshots are incomplete because these threads"), "{delayed}");
     drop(open);
@@ -146,7 +147,7 @@ fn stop_waits_for_a_slow_logger_and_survives_its_panic() {
             std::thread::sleep(Duration::from_millis(20));
             let line = record.args().to_string();
             self.0.lock().unwrap().send(line.clone()).unwrap();
-            assert!(!line.contains("first total"), "a logger may panic");
+            assert!(!line.contains("first_total"), "a logger may panic");
         }
         fn flush(&self) {}
     }
@@ -155,12 +156,13 @@ fn stop_waits_for_a_slow_logger_and_survives_its_panic() {
         log::set_logger(Box::leak(Box::new(SlowLogger(Mutex::new(send))))).unwrap();
         log::set_max_level(log::LevelFilter::Info);
         let engine = Engine::builder().start().unwrap();
-        static FIRST: Counter = Counter::new("first total", "A space.");
+        static FIRST: Counter = Counter::new("first_total", "Its name is taken.");
+        ["first_total", "refused_total"].into_iter().for_each(test_support::occupy_name);
         FIRST.inc();
-        assert!(lines.recv_timeout(TIMEOUT).unwrap().contains("first total"));
+        assert!(lines.recv_timeout(TIMEOUT).unwrap().contains("first_total"));
         REFUSED.inc();
         engine.stop();
-        assert!(lines.try_recv().unwrap().contains("refused total"));
+        assert!(lines.try_recv().unwrap().contains("refused_total"));
     });
 }
 

@@ -6,28 +6,32 @@ use tachometer::limits::MAX_REJECTED;
 use tachometer::{
     Counter, EnumFamily, Error, FamilyOf, Gauge, Histogram, Registry, Unit, UpDownCounter,
 };
-use test_support::run_isolated;
 use test_support::{manual_engine_with_own_metrics, render_text, text_format};
+use test_support::{occupy_name, run_isolated};
 
 tachometer::labels! {
     /// A label with fixed values.
     enum Color("color") { Red = "red", Blue = "blue" }
 }
 
-fn leaked(text: String) -> &'static str {
-    Box::leak(text.into_boxed_str())
+fn occupied(name: String) -> &'static str {
+    occupy_name(&name);
+    name.leak()
 }
+
+const TAKEN: [&str; 5] = ["bad_name", "bad_gauge", "bad_enum", "bad_family", "bad_levels"];
 
 static GOOD: Counter = Counter::new("good_total", "A definition.");
 static BAD_KIND: UpDownCounter = UpDownCounter::new("good_total", "Another definition.");
-static BAD_NAME: Histogram = Histogram::new("9-bad", "Its name is wrong.");
-static BAD_UNIT: UpDownCounter = UpDownCounter::new("bad_unit", "No suffix.").unit(Unit::Bytes);
-static BAD_GAUGE: Gauge = Gauge::new("bad gauge", "A space.");
-static BAD_ENUM: EnumFamily<Counter, Color> = EnumFamily::new("bad-enum", "A dash.");
+static BAD_NAME: Histogram = Histogram::new("bad_name", "Taken.");
+static BAD_UNIT: UpDownCounter =
+    UpDownCounter::new("bad_unit", "No suffix.").unit(Unit::Nanoseconds);
+static BAD_GAUGE: Gauge = Gauge::new("bad_gauge", "Taken.");
+static BAD_ENUM: EnumFamily<Counter, Color> = EnumFamily::new("bad_enum", "Taken.");
 static BAD_FAMILY: FamilyOf<Counter, [String; 1]> =
-    FamilyOf::new("bad-family", "A dash.").keys(&["peer"]);
+    FamilyOf::new("bad_family", "Taken.").keys(&["peer"]);
 static BAD_LEVELS: FamilyOf<Gauge, [String; 1]> =
-    FamilyOf::new("bad-levels", "A dash.").keys(&["peer"]);
+    FamilyOf::new("bad_levels", "Taken.").keys(&["peer"]);
 static BY_PEER: FamilyOf<Counter, [String; 1]> =
     FamilyOf::new("by_peer_total", "By peer.").keys(&["peer"]);
 static BY_NODE: FamilyOf<Counter, [String; 1]> =
@@ -38,6 +42,7 @@ fn a_rejected_static_handle_is_listed_and_its_updates_are_counted() {
     run_isolated(|| {
         let registry = Registry::global();
         let engine = manual_engine_with_own_metrics(registry);
+        TAKEN.into_iter().for_each(occupy_name);
         GOOD.add(1);
         BAD_KIND.add(20);
         BAD_KIND.clone().add(1);
@@ -64,18 +69,17 @@ fn a_rejected_static_handle_is_listed_and_its_updates_are_counted() {
             rejection.unwrap_or_else(|| panic!("{name} is not in {rejected:?}")).error.to_string()
         };
         assert!(reason("good_total").contains("Another definition."));
-        assert!(reason("9-bad").contains("'9' at byte 0"));
-        assert!(reason("bad_unit").contains("_bytes"));
-        assert!(reason("bad gauge").contains("' ' at byte 3"));
-        assert!(reason("bad-enum").contains("'-' at byte 3"));
-        assert!(reason("bad-family").contains("'-' at byte 3"));
+        assert!(reason("bad_unit").contains("_seconds"));
+        for name in TAKEN {
+            assert!(reason(name).contains("Occupies the name."));
+        }
         assert!(reason("by_peer_total").contains("[\"node\"]"));
         assert_eq!(rejected.len(), 8);
         engine.refresh();
         let now = engine.refresh();
         assert_eq!(now.counter("good_total").unwrap(), 1, "only its own");
-        let missing = now.counter("9-bad").unwrap_err().to_string();
-        assert!(missing.contains("refused") && missing.contains("'9' at byte 0"), "{missing}");
+        let missing = now.counter("bad_name").unwrap_err().to_string();
+        assert!(missing.contains("refused") && missing.contains("Occupies"), "{missing}");
         assert_eq!(now.counter("by_peer_total").unwrap(), 2, "only its own");
         assert_eq!(now.gauge("tachometer_rejected_registrations").unwrap(), 8.0);
         let samples = text_format::parse(&render_text(&engine));
@@ -83,10 +87,10 @@ fn a_rejected_static_handle_is_listed_and_its_updates_are_counted() {
         // up-down counter always reports 0.
         for (name, count) in [
             ("good_total", "0"),
-            ("9-bad", "5"),
+            ("bad_name", "5"),
             ("bad_unit", "0"),
-            ("bad-enum", "14"),
-            ("bad-family", "18"),
+            ("bad_enum", "14"),
+            ("bad_family", "18"),
             ("by_peer_total", "3"),
         ] {
             let labels = [("metric", name)];
@@ -105,7 +109,7 @@ fn record_through_rejected_handles(count: usize) {
     let good = registry.counter("beside_total", "Beside them.").unwrap();
     let values = registry.histogram("beside", "Beside them.").unwrap();
     for index in 0..count {
-        let name = |kind: &str| leaked(format!("refused {kind} {index}"));
+        let name = |kind: &str| occupied(format!("refused_{kind}_{index}"));
         let counter = Counter::new(name("counter"), "Refused.");
         let gauge = Gauge::new(name("gauge"), "Refused.");
         let histogram = Histogram::new(name("histogram"), "Refused.");
@@ -159,9 +163,9 @@ fn rejections_beyond_the_listing_limit_are_still_counted() {
         text_format::parse(&render_text(&engine));
         // Beyond the listing limit, rejected handles share their storage. A rejected gauge must not
         // store its value there, because that would corrupt the counts.
-        let level: Gauge = Gauge::new("refused level", "Refused.");
+        let level: Gauge = Gauge::new(occupied("level".to_owned()), "Refused.");
         let levels: FamilyOf<Gauge, [String; 1]> =
-            FamilyOf::new("refused levels", "Refused.").keys(&["peer"]);
+            FamilyOf::new(occupied("levels".to_owned()), "Refused.").keys(&["peer"]);
         level.set(1e300);
         level.add(1.0);
         levels.at(["a"]).set(1e300);
@@ -173,30 +177,13 @@ fn rejections_beyond_the_listing_limit_are_still_counted() {
 }
 
 #[test]
-fn registering_a_static_with_an_invalid_name_returns_the_error() {
-    static COUNTER: Counter = Counter::new("bad-counter", "A dash.");
-    static NAMELESS: Counter = Counter::new("", "No name.");
-    static TYPED: FamilyOf<Counter, (u64, bool)> =
-        FamilyOf::new("bad-typed", "A dash.").keys(&["peer", "ok"]);
-    static BAD_LABEL: FamilyOf<Counter, [String; 1]> =
-        FamilyOf::new("label_total", "A dash.").keys(&["bad-label"]);
-    run_isolated(|| {
-        for (name, result) in [
-            ("bad-counter", COUNTER.register()),
-            ("", NAMELESS.register()),
-            ("9-bad", BAD_NAME.register()),
-            ("bad_unit", BAD_UNIT.register()),
-            ("bad gauge", BAD_GAUGE.register()),
-            ("bad-enum", BAD_ENUM.register()),
-            ("bad-family", BAD_FAMILY.register()),
-            ("bad-typed", TYPED.register()),
-            ("bad-label", BAD_LABEL.register()),
-        ] {
-            let is_named = matches!(
-                &result,
-                Err(Error::InvalidName { name: reported_name, .. }) if reported_name == name
-            );
-            assert!(is_named, "{name}: {result:?}");
-        }
+fn a_family_without_keys_exports_its_updates_and_logs_the_mistake() {
+    static JOBS: FamilyOf<Counter, (&str, u8)> = FamilyOf::new("jobs_total", "Jobs.");
+    let stderr = test_support::process::isolated_stderr(|| {
+        assert!(matches!(JOBS.register(), Err(Error::InvalidSetting { setting: "keys", .. })));
+        JOBS.at(("mail", 7)).inc();
+        let text = render_text(&manual_engine_with_own_metrics(Registry::global()));
+        assert!(text.contains(r#"jobs_total{label_1="mail",label_2="7"} 1"#), "{text}");
     });
+    assert!(stderr.is_none_or(|stderr| stderr.contains("does not name its labels")));
 }

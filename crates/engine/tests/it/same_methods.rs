@@ -438,22 +438,25 @@ fn timings_and_integer_gauges_work_with_groups_laps_and_stages() {
 #[test]
 fn a_rejected_static_of_floats_counts_its_updates_and_writes_no_other_series() {
     run_isolated(|| {
-        static SPENT: FloatCounter = FloatCounter::new("a b", "Invalid.");
-        static UNSORTED: Timing = Timing::with_buckets("unsorted", "Invalid.", &[2.0, 1.0]);
-        static UNNAMED: FamilyOf<Timing, u8> =
-            FamilyOf::new("unnamed", "No keys.").buckets(Buckets::Fixed(BOUNDS));
-        static SUMS: FamilyOf<FloatCounter, u8> = FamilyOf::new("sums", "No keys.");
-        assert!(SPENT.register().is_err() && UNSORTED.register().is_err());
-        assert!(UNNAMED.register().is_err() && SUMS.register().is_err());
+        static SPENT: FloatCounter = FloatCounter::new("spent", "Rejected.");
+        static WAITS: Timing = Timing::with_buckets("waits", "Rejected.", &[1.0, 2.0]);
+        static CALLS: FamilyOf<Timing, u8> =
+            FamilyOf::new("calls", "Rejected.").keys(&["id"]).buckets(Buckets::Fixed(BOUNDS));
+        static SUMS: FamilyOf<FloatCounter, u8> = FamilyOf::new("sums", "Rejected.").keys(&["id"]);
+        for name in ["spent", "waits", "calls", "sums"] {
+            Registry::global().gauge(name, "Has the name first.").unwrap();
+        }
+        assert!(SPENT.register().is_err() && WAITS.register().is_err());
+        assert!(CALLS.register().is_err() && SUMS.register().is_err());
 
         let mut neighbours = Vec::new();
         for round in 0..2 {
             SPENT.add(0.5);
-            UNSORTED.record(SECOND);
-            UNSORTED.start_owned().stop();
-            UNNAMED.at(1).record(2_000 * SECOND);
-            UNNAMED.at(1).start_owned().stop();
-            UNNAMED.handle(1).record(2_000 * SECOND);
+            WAITS.record(SECOND);
+            WAITS.start_owned().stop();
+            CALLS.at(1).record(2_000 * SECOND);
+            CALLS.at(1).start_owned().stop();
+            CALLS.handle(1).record(2_000 * SECOND);
             SUMS.at(1).add(0.5);
             SUMS.handle(1).add(0.5);
             for number in 0..8 {
@@ -465,7 +468,7 @@ fn a_rejected_static_of_floats_counts_its_updates_and_writes_no_other_series() {
         let snapshot = manual_engine(Registry::global()).refresh();
         let counts =
             snapshot.rejected_records().iter().map(|(name, count)| (name.as_str(), *count));
-        let expected = [("a b", 2), ("unsorted", 4), ("unnamed", 6), ("sums", 4)];
+        let expected = [("spent", 2), ("waits", 4), ("calls", 6), ("sums", 4)];
         assert_eq!(Vec::from_iter(counts), expected);
     });
 }

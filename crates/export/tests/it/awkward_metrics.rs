@@ -55,7 +55,8 @@ fn a_text_family_has_no_header_if_its_name_is_a_sample_of_another() {
 #[test]
 fn the_counter_of_rejected_updates_has_one_header() {
     run_isolated(|| {
-        static INVALID: Counter = Counter::new("wrong name", "Not a name.");
+        static INVALID: Counter = Counter::new("wrong_kind", "Rejected.");
+        test_support::occupy_name("wrong_kind");
         INVALID.add(3);
         let engine = Engine::builder().own_metrics(false).start().unwrap();
         // A source brings in a metric with this name when it polls a process that has rejections.
@@ -63,7 +64,7 @@ fn the_counter_of_rejected_updates_has_one_header() {
         engine.registry().metric(name, "Of a peer.").label("source", "peer").counter().unwrap();
         let text = render_text(&engine);
         assert_eq!(types(&text), [format!("{name} counter")]);
-        assert!(text.ends_with("metric=\"wrong name\"} 3\n"), "{text}");
+        assert!(text.ends_with("metric=\"wrong_kind\"} 3\n"), "{text}");
     });
 }
 

@@ -422,11 +422,12 @@ fn an_engine_without_series_makes_an_empty_request() {
 fn updates_of_rejected_handles_are_a_separate_sum() {
     run_isolated(|| {
         // Static handles use the global registry, hence the separate process.
-        static INVALID: Counter = Counter::new("wrong name", "Not a name.");
+        static INVALID: Counter = Counter::new("wrong_kind", "Rejected.");
+        test_support::occupy_name("wrong_kind");
         INVALID.add(3);
         let engine = Engine::builder().own_metrics(false).start().unwrap();
         let snapshot = engine.refresh();
-        assert_eq!(snapshot.rejected_records(), [("wrong name".to_owned(), 3)]);
+        assert_eq!(snapshot.rejected_records(), [("wrong_kind".to_owned(), 3)]);
         for mut encoder in encoders() {
             let request = request(&mut encoder, &snapshot);
             let scope = &request.resource_metrics.last().unwrap().scope_metrics[0];

@@ -236,9 +236,10 @@ fn sums_of_series_from_elsewhere_survive_interruptions_and_resets() {
 
 #[test]
 fn the_counter_of_rejected_records_is_filtered_like_any_other() {
-    static REFUSED: Counter = Counter::new("not a name", "Refused.");
+    static REFUSED: Counter = Counter::new("refused", "Refused.");
     test_support::run_isolated(|| {
         let engine = manual_engine(Registry::global());
+        test_support::occupy_name("refused");
         REFUSED.inc();
         for (dropped, is_served) in [("other", true), ("tachometer_*", false)] {
             let body = scrape(&builder().drop_series([dropped]).responder(&engine).unwrap(), "*/*");

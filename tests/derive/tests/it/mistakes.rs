@@ -63,6 +63,11 @@ fn one_mistake_in_a_struct_of_metrics_is_one_error() {
 }
 
 #[test]
+fn a_mistake_in_a_static_does_not_compile() {
+    check("static_mistakes.txt", "tachometer");
+}
+
+#[test]
 fn a_package_without_the_library_is_told_to_name_it() {
     check("facade_mistakes.txt", "facade");
 }

@@ -192,6 +192,7 @@ impl<M: Metric, L: EnumLabels> EnumFamily<M, L> {
     /// Creates a family for use in a `static`. It registers itself in
     /// [`Registry::global`](crate::Registry::global) on first use. See
     /// [`Counter::new`](crate::Counter::new).
+    #[track_caller]
     pub const fn new(name: &'static str, help: &'static str) -> Self {
         Self::from_raw(RawHandle::unbound(name, help))
     }

@@ -4,6 +4,7 @@ use super::element::{Element, FoundSeries};
 use super::labels::Labels;
 use super::search::Key;
 use super::table::SeriesTable;
+use crate::logging::{Level, log_message};
 use crate::options::{Encoding, Options};
 use crate::record::ignored::{IgnoredSetters, Setter};
 use crate::record::late::Late;
@@ -90,7 +91,7 @@ pub(super) struct LazyFamily {
     /// `OnceBox`.
     is_bound: AtomicBool,
     ignored: IgnoredSetters,
-    name: &'static str,
+    pub(super) name: &'static str,
     help: &'static str,
     pub(super) keys: &'static [&'static str],
     family_type: FamilyType,
@@ -148,14 +149,28 @@ impl LazyFamily {
         // A family that came from a registry or from `clone` is already registered, and its `name`
         // field is empty.
         if !self.name.is_empty() || self.registered().is_none() {
-            self.register_globally()?;
+            self.register_globally(self.keys)?;
         }
         self.table();
         Ok(())
     }
 
-    fn register_globally(&self) -> Result<Arc<DynamicFamily>, Error> {
-        let mut metric = Registry::global().metric(self.name, self.help).keys(self.keys);
+    /// Returns names for the labels if the declaration has none, and logs that. The compiler cannot
+    /// find a missing call of `keys`, and the updates are worth more than the names.
+    fn substitute_keys(&self) -> Option<Vec<String>> {
+        let count = self.family_type.label_count.filter(|count| *count > self.keys.len())?;
+        let names = Vec::from_iter((1..=count).map(|number| format!("label_{number}")));
+        let message = format!(
+            "the family {:?} does not name its labels, so they are exported as {names:?}; add \
+             `.keys(&[…])` to its declaration",
+            self.name
+        );
+        log_message(Level::Error, message);
+        Some(names)
+    }
+
+    fn register_globally(&self, keys: &[&str]) -> Result<Arc<DynamicFamily>, Error> {
+        let mut metric = Registry::global().metric(self.name, self.help).keys(keys);
         metric.options = self.options;
         self.family_type.register(metric)
     }
@@ -204,7 +219,12 @@ impl LazyFamily {
             let mut options = self.options;
             let kind = self.family_type.kind(&mut options);
             let definition = Definition::new(self.name, self.help, kind, options.unit);
-            let (keys, register) = (self.keys, || self.register_globally());
+            let substitutes = self.substitute_keys();
+            let keys = match &substitutes {
+                Some(names) => &Vec::from_iter(names.iter().map(String::as_str)),
+                None => self.keys,
+            };
+            let register = || self.register_globally(keys);
             SeriesTable::new(DynamicFamily::register_static(&definition, keys, options, &register))
         })
     }

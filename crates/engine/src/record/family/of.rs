@@ -8,6 +8,7 @@ use super::table::SeriesTable;
 use crate::declaration::Label;
 use crate::record::bundle::BundleField;
 use crate::record::ignored::Setter;
+use crate::record::mistakes::{check_buckets, check_keys, check_metric, check_unit};
 use crate::registry::dynamic::{DynamicFamily, Purpose};
 use crate::{Buckets, Error, Kind, MetricBuilder, Precision, Registry, Unit};
 use std::fmt;
@@ -126,7 +127,9 @@ impl<M: Element, L: Labels> FamilyOf<M, L> {
 
     /// Creates a family for use in a `static`. It registers itself in
     /// [`Registry::global`] on first use. See [`Counter::new`](crate::Counter::new).
+    #[track_caller]
     pub const fn new(name: &'static str, help: &'static str) -> Self {
+        check_metric(name, help);
         let inner = LazyFamily::new(Self::TYPE, name, help, L::NAMES);
         FamilyOf { inner, types: PhantomData }
     }
@@ -136,12 +139,14 @@ impl<M: Element, L: Labels> FamilyOf<M, L> {
     }
 
     /// Names the labels of a `static` family. Only a type that derives `Labels`, or comes from
-    /// [`labels!`](crate::labels), has names of its own.
+    /// [`labels!`](crate::labels), has names of its own. If any other family lacks this call, it logs
+    /// an error at its first use, and its labels are called `label_1`, `label_2` and so on.
     ///
     /// Has no effect on a registered family, whose next use then logs a warning.
     #[track_caller]
     pub const fn keys(mut self, names: &'static [&'static str]) -> Self {
         if self.inner.accepts(Setter::Keys) {
+            check_keys(names, L::COUNT, M::SERIES_KIND);
             self.inner.keys = names;
         }
         self
@@ -160,8 +165,8 @@ impl<M: Element, L: Labels> FamilyOf<M, L> {
     /// Registers a `static` family immediately.
     ///
     /// # Errors
-    /// Returns an error if the name is invalid, or is already registered with a different
-    /// definition or with labels of other types.
+    /// Returns an error if the labels have no names, or the name is already registered with a
+    /// different definition or with labels of other types.
     pub fn register(&self) -> Result<(), Error> {
         self.inner.register()
     }
@@ -248,6 +253,7 @@ impl<M: Element, L: Labels> FamilyOf<M, L> {
     #[track_caller]
     pub const fn unit(mut self, unit: Unit) -> Self {
         if self.inner.accepts(Setter::Unit) {
+            check_unit(self.inner.name, unit);
             self.inner.options.unit = unit;
         }
         self
@@ -271,6 +277,7 @@ impl<M: Element, L: Labels> FamilyOf<M, L> {
     #[track_caller]
     pub const fn buckets(mut self, buckets: Buckets) -> Self {
         if self.inner.accepts(Setter::Buckets) {
+            check_buckets(buckets);
             self.inner.options.buckets = buckets;
         }
         self
