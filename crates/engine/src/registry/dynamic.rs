@@ -149,6 +149,9 @@ pub(crate) struct Member {
     /// [some updates](DynamicFamily::updates_touch). Comparing values is not enough, because a gauge can be set to the same value
     /// repeatedly.
     is_touched: AtomicBool,
+    /// Whether the series was used since the last sweep in a way that its value may not show, such
+    /// as for a timer. Unlike `is_touched`, this never cancels [`DynamicFamily::forget`].
+    is_visited: AtomicBool,
     /// Whether lookups may take references to the series' slots; see [`acquire`]. It is set under
     /// the family's `members` lock, and never cleared.
     lends_slots: AtomicBool,
@@ -196,6 +199,19 @@ impl Member {
         }
     }
 
+    /// Like [`Member::touch`], for `is_visited`.
+    #[inline(always)]
+    fn visit(&self) {
+        if !self.is_visited.load(Ordering::Relaxed) {
+            self.is_visited.store(true, Ordering::Relaxed);
+        }
+    }
+
+    /// Returns whether the member was [visited](Member::visit), and clears the mark.
+    fn take_visited(&self) -> bool {
+        self.is_visited.load(Ordering::Relaxed) && self.is_visited.swap(false, Ordering::Relaxed)
+    }
+
     /// Returns whether the member was [touched](Member::touch), and clears the mark.
     fn take_touched(&self) -> bool {
         self.is_touched.load(Ordering::Relaxed) && self.is_touched.swap(false, Ordering::Relaxed)
@@ -225,7 +241,7 @@ struct MemberState {
     /// Whether the series is removed when its last handle is dropped.
     is_owned_by_handles: bool,
     /// Set by [`DynamicFamily::forget`]. The series is then removed as soon as it has no handle and
-    /// no new update. A lookup clears this flag.
+    /// no new update. Only a new handle, or a lookup that changes a gauge, clears this flag.
     is_forgotten: bool,
     /// Whether a timer has kept the series from expiring, and was still running at the last sweep.
     has_timers: bool,
@@ -326,9 +342,7 @@ impl DynamicFamily {
     ) -> Option<Place> {
         if let Some(member) = self.get(access, hash, values) {
             let slot = member.lease.claim()?;
-            if self.updates_touch() {
-                member.touch();
-            }
+            self.mark_use(member, Purpose::Update);
             return Some(member.place(slot));
         }
         self.overflow_if_no_room(access, hash, values, Purpose::Update).map(SlotGuard::place)
@@ -381,6 +395,16 @@ impl DynamicFamily {
     /// updates in a count, so only a lookup for a handle touches them.
     fn updates_touch(&self) -> bool {
         self.definition.kind == Kind::Gauge || is_float(self.definition.kind)
+    }
+
+    /// Tells the next sweep that `member` was looked up for `purpose`.
+    #[inline(always)]
+    fn mark_use(&self, member: &Member, purpose: Purpose) {
+        match purpose {
+            Purpose::Handle | Purpose::OwningHandle => member.touch(),
+            Purpose::Update | Purpose::Set(_) if self.updates_touch() => member.touch(),
+            _ => member.visit(),
+        }
     }
 
     fn lock(&self) -> BusyMutexGuard<'_, MemberList> {
@@ -457,11 +481,10 @@ impl MemberState {
         self.guard.series().1.own
     }
 
-    /// Cancels any pending removal, because the series was looked up.
-    fn cancel_removal(&mut self) {
+    /// Keeps the series from being removed at the next sweep, because it was looked up.
+    fn postpone_removal(&mut self) {
         self.idle.cancel_expiry();
         self.member.lease.renew(self.guard.slot() as u32);
-        self.is_forgotten = false;
     }
 }
 

@@ -101,6 +101,11 @@ impl IdleState {
         self.is_expiring = false;
     }
 
+    /// Whether the lease was revoked in order to remove the series.
+    pub(super) fn is_expiring(&self) -> bool {
+        self.is_expiring
+    }
+
     /// Restarts the idle time at the next snapshot.
     pub(super) fn restart_idle_time(&mut self) {
         self.last_used_ns = 0;

@@ -373,3 +373,60 @@ fn stop_publishes_a_removed_series_and_then_its_successor() {
         assert_eq!(*totals.0.lock().unwrap(), expected);
     }
 }
+
+#[test]
+fn late_guards_timers_and_totals_only_delay_forget() {
+    for snapshots_before_late_use in 0..3 {
+        let registry = Registry::new();
+        let engine = manual_engine(&registry);
+        let metric = |name| registry.metric(name, "Help.").keys(["k"]);
+        let calls: FamilyOf<Histogram, u8> = metric("calls").family_of().unwrap();
+        let open: FamilyOf<UpDownCounter, u8> = metric("open").family_of().unwrap();
+        let bytes: FamilyOf<Counter, u8> = metric("bytes").family_of().unwrap();
+        let serve = |total| {
+            calls.at(1).start_owned().stop();
+            drop(open.at(1).track(1));
+            bytes.at(1).advance_to(total);
+        };
+        serve(100);
+        engine.refresh();
+        calls.forget("k", "1");
+        open.forget("k", "1");
+        bytes.forget("k", "1");
+        for total in 0..=snapshots_before_late_use {
+            serve(200 + total);
+            assert_eq!(engine.refresh().counter("bytes"), Ok(200 + total));
+        }
+        (0..5).for_each(|_| drop(engine.refresh()));
+        assert_eq!(lines(&engine), [""; 0]);
+    }
+}
+
+#[test]
+fn a_forgotten_up_down_counter_waits_for_its_decrement() {
+    let registry = Registry::new();
+    let (engine, open) = (manual_engine(&registry), family::<UpDownCounter>(&registry, 9));
+    open.at(["a"]).inc();
+    open.forget("k", "a");
+    (0..5).for_each(|_| assert_eq!(lines(&engine), [r#"m{k="a"} 1"#]));
+    open.at(["a"]).dec();
+    assert_eq!(lines(&engine), [r#"m{k="a"} 0"#]);
+    (0..5).for_each(|_| drop(engine.refresh()));
+    assert_eq!(lines(&engine), [""; 0]);
+}
+
+#[test]
+fn an_up_down_counter_that_is_zero_in_every_snapshot_expires_only_when_it_is_idle() {
+    let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
+    let engine = manual_engine_with_clock(&registry, &clock);
+    let open = family::<UpDownCounter>(&registry, 9);
+    for second in 0..400 {
+        if second % 10 == 0 && second <= 300 {
+            open.at(["a"]).inc();
+            open.at(["a"]).dec();
+        }
+        clock.advance(Duration::from_secs(1));
+        let count = engine.refresh().len();
+        assert!(count == usize::from(second <= 360) || (361..370).contains(&second), "{second}");
+    }
+}

@@ -200,7 +200,8 @@ impl<M: Element, L: Labels> FamilyOf<M, L> {
     ///
     /// A series that has handles is removed once they are dropped. A counter or histogram that
     /// is still being updated is removed after the first snapshot without a new update. A gauge
-    /// is not removed if it is set through [`at`](Self::at) after this call.
+    /// is not removed if it is set through [`at`](Self::at) after this call. Timers and guards
+    /// only delay the removal, and an up-down counter stays until it is zero.
     ///
     /// Using a removed series again restores it, as described for [`member`](Self::member).
     /// This method does nothing if the family has no label named `label`.

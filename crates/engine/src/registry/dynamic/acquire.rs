@@ -35,8 +35,8 @@ impl DynamicFamily {
     #[inline]
     pub(crate) fn acquire(&self, values: &[Packed<'_>], format: Format<'_>) -> SlotGuard {
         let hash = hash_of(values);
-        let guard =
-            FastAccess::try_enter().and_then(|access| self.acquire_existing(&access, hash, values));
+        let guard = FastAccess::try_enter()
+            .and_then(|access| self.acquire_existing(&access, hash, values, Purpose::Handle));
         guard.unwrap_or_else(|| self.acquire_slowly(hash, values, format, Purpose::Handle))
     }
 
@@ -48,8 +48,8 @@ impl DynamicFamily {
         }
         let hash = hash_of(values);
         match FastAccess::try_enter() {
-            Some(access) => self.acquire_existing(&access, hash, values),
-            None => self.acquire_existing(&Access::enter(), hash, values),
+            Some(access) => self.acquire_existing(&access, hash, values, Purpose::Handle),
+            None => self.acquire_existing(&Access::enter(), hash, values, Purpose::Handle),
         }
     }
 
@@ -59,9 +59,10 @@ impl DynamicFamily {
         access: &impl InUpdate,
         hash: u64,
         values: &[Packed<'_>],
+        purpose: Purpose,
     ) -> Option<SlotGuard> {
         let member = self.claim_existing(access, hash, values)?;
-        member.touch();
+        self.mark_use(member, purpose);
         member.registration.upgrade().map(SlotGuard::new)
     }
 
@@ -90,7 +91,7 @@ impl DynamicFamily {
         let access = Access::enter();
         let must_lend = purpose == Purpose::Reference
             && self.get(&access, hash, values).is_some_and(|member| !member.lends_slots());
-        let existing = self.acquire_existing(&access, hash, values);
+        let existing = self.acquire_existing(&access, hash, values, purpose);
         if existing.is_none()
             && let Some(overflow) = self.overflow_if_no_room(&access, hash, values, purpose)
         {
@@ -175,7 +176,7 @@ impl Member {
     #[inline(always)]
     pub(crate) fn place_for_reference(&self) -> Option<Place> {
         let slot = self.lease.claim().filter(|_| self.lends_slots())?;
-        self.touch();
+        self.visit();
         Some(self.place(slot))
     }
 }

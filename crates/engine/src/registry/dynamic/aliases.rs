@@ -136,6 +136,7 @@ impl DynamicFamily {
             registration: entry.member.registration.clone(),
             position: Position::default(),
             is_touched: AtomicBool::new(false),
+            is_visited: AtomicBool::new(false),
             lends_slots: AtomicBool::new(false),
         });
         alias.position.set(position);

@@ -134,7 +134,7 @@ impl DynamicFamily {
         }
     }
 
-    /// Returns the member for `values`. If the member exists, any pending removal is cancelled.
+    /// Returns the member for `values`. If the member exists, a pending expiry is cancelled.
     /// Otherwise it is created if the family has capacity. Returns `None` if the member cannot be
     /// created.
     ///
@@ -166,13 +166,14 @@ impl DynamicFamily {
         let hash = hash_of(values);
         if let Some(member) = self.table.find(hash, |member| is_key(&member.key, values)) {
             let entry = &mut members.states[member.position.get()];
-            entry.cancel_removal();
+            entry.postpone_removal();
             if creates_handle {
                 // Restart the idle time here, because updates through the handle will not mark the
                 // member as used.
                 entry.idle.restart_idle_time();
-            } else if self.updates_touch() || purpose == Purpose::Reference {
-                member.touch();
+                entry.is_forgotten = false;
+            } else {
+                self.mark_use(&member, purpose);
             }
             if purpose == Purpose::Reference {
                 // Relaxed: the lock orders this before the removal of the series. That looks only
@@ -252,6 +253,7 @@ impl DynamicFamily {
             registration: Arc::downgrade(guard.registration()),
             position: Position::default(),
             is_touched: AtomicBool::new(!creates_handle && self.updates_touch()),
+            is_visited: AtomicBool::new(false),
             lends_slots: AtomicBool::new(purpose == Purpose::Reference),
         });
         member.position.set(members.states.len());

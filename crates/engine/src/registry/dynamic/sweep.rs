@@ -92,6 +92,9 @@ impl DynamicFamily {
                     ExpiryAction::Renew => renew(entry, aliases),
                     ExpiryAction::Unregister => expired.push(entry.member.clone()),
                 }
+                if self.must_watch_for_updates(entry) {
+                    aliases.keys_of(entry).for_each(|member| member.lease.revoke());
+                }
             }
             end = start;
 
@@ -111,6 +114,16 @@ impl DynamicFamily {
         }
     }
 
+    /// Whether the next update of `entry` must take the slow path, which marks the member as used.
+    /// An up-down counter at zero can be raised and lowered between two snapshots, which its value
+    /// does not show. Marking it on the fast path would cost every update instead of one.
+    fn must_watch_for_updates(&self, entry: &MemberState) -> bool {
+        self.definition.kind == Kind::UpDownCounter
+            && self.config.expire_after.is_some()
+            && entry.idle.last_count() == 0
+            && !entry.idle.is_expiring()
+    }
+
     /// Advances the expiry of one member. `was_skipped` is whether earlier sweeps skipped the
     /// member, so that its stored count is out of date.
     fn step(
@@ -123,9 +136,10 @@ impl DynamicFamily {
     ) -> ExpiryAction {
         let kind = self.definition.kind;
         let value = context.count_of(&entry.guard);
-        let mut is_touched = false;
+        let (mut is_touched, mut is_visited) = (false, false);
         for member in aliases.keys_of(entry) {
             is_touched |= member.take_touched();
+            is_visited |= member.take_visited();
         }
         let is_updated = match kind {
             Kind::Gauge => is_touched,
@@ -136,7 +150,7 @@ impl DynamicFamily {
         // this snapshot.
         let had_handle = has_handle || is_touched && !self.updates_touch();
         if is_touched && !is_float(kind) {
-            // The series was looked up after it was forgotten, or is a gauge that was set since.
+            // The series has got a handle after it was forgotten, or is a gauge that was set since.
             entry.is_forgotten = false;
         }
 
@@ -145,7 +159,7 @@ impl DynamicFamily {
             // outstanding decrements would make it negative.
             Kind::UpDownCounter => value != 0,
             Kind::Gauge => {
-                entry.was_changed_by_lookup |= is_touched;
+                entry.was_changed_by_lookup |= is_touched || is_visited;
                 let belongs_to_handles = entry.had_handle && !entry.was_changed_by_lookup;
                 // A gauge that guards count in is idle at zero, like an up-down counter.
                 !(belongs_to_handles || entry.member.lends_slots() && value == 0)
@@ -153,11 +167,12 @@ impl DynamicFamily {
             _ => false,
         };
         let expire_after = if must_keep_value { None } else { self.config.expire_after };
-        let is_immediate = entry.is_owned_by_handles || entry.is_forgotten;
+        let awaits_decrements = kind == Kind::UpDownCounter && must_keep_value;
+        let is_immediate = entry.is_owned_by_handles || entry.is_forgotten && !awaits_decrements;
         // Looking for timers asks each thread, so it begins only when the series is due. From then
         // on, a timer counts as a handle.
         entry.has_timers = entry.has_timers && entry.guard.has_timers();
-        let was_used = is_updated && !was_skipped || had_handle || entry.has_timers;
+        let was_used = is_updated && !was_skipped || had_handle || is_visited || entry.has_timers;
         entry.idle.step(context, was_used, |idle| {
             let is_due = is_immediate || expire_after.is_some_and(|limit| idle >= limit);
             entry.has_timers = is_due && entry.guard.has_timers();
@@ -199,9 +214,9 @@ impl DynamicFamily {
     }
 }
 
-/// Cancels the removal of a series, and renews the leases of all its keys.
+/// Postpones the removal of a series, and renews the leases of all its keys.
 fn renew(entry: &mut MemberState, aliases: &Aliases) {
-    entry.cancel_removal();
+    entry.postpone_removal();
     for member in aliases.keys_of(entry) {
         member.lease.renew(entry.guard.slot() as u32);
     }
