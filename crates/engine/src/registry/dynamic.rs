@@ -10,6 +10,7 @@
 mod acquire;
 mod aliases;
 mod bloom_filter;
+mod by_label;
 mod derived;
 mod encoding;
 mod insert;
@@ -34,7 +35,8 @@ use super::series_labels::SeriesLabels;
 use crate::Kind;
 use crate::options::Encoding;
 use aliases::Aliases;
-use key::{Field, Packed, are_short, has_value, is_key};
+use by_label::LabelIndex;
+use key::{Field, Packed, are_short, is_key};
 use once_cell::race::OnceBox;
 use overflow::Overflowed;
 use removals::Removals;
@@ -223,6 +225,7 @@ struct MemberList {
     states: Vec<MemberState>,
     aliases: Aliases,
     size: FamilySize,
+    by_label: Option<Box<LabelIndex>>,
     /// Counts the calls of [`DynamicFamily::request_full_sweep`], so that a sweep can detect a
     /// request that arrives while it runs.
     sweep_requests: u64,
@@ -414,25 +417,16 @@ impl DynamicFamily {
     /// Marks the members whose `label` has `value` for removal. A sweep removes them once they have
     /// no handles and are no longer updated.
     pub(crate) fn forget(&self, label: &str, value: &str) {
-        let Some(index) = self.config.label_names.iter().position(|name| name == label) else {
+        if !self.config.label_names.iter().any(|name| name == label) {
             return;
-        };
-        let packed = self.encoding(index).parse(value);
-        let has_label = |entry: &MemberState| match packed {
-            Some(packed) => has_value(&entry.member.key, index, packed),
-            // A digest cannot be computed from its text, so look at the series' labels.
-            None => entry.guard.series().1.get(label).unwrap_or_default() == value,
-        };
+        }
         let _setup = locks::setup();
         let mut members = self.lock();
-        let MemberList { states, aliases, .. } = &mut *members;
-        for entry in states {
-            if has_label(entry) {
-                entry.is_forgotten = true;
-                // Clear `is_touched`, so that a sweep can tell if it is used after this call.
-                for member in aliases.keys_of(entry) {
-                    member.is_touched.store(false, Ordering::Relaxed);
-                }
+        for position in members.positions_with(label, value) {
+            members.states[position].is_forgotten = true;
+            // Clear `is_touched`, so that a sweep can tell if it is used after this call.
+            for member in members.aliases.keys_of(&members.states[position]) {
+                member.is_touched.store(false, Ordering::Relaxed);
             }
         }
         self.request_full_sweep(&mut members);
@@ -456,6 +450,9 @@ impl MemberList {
             self.states.reserve_exact((len / 2).max(2));
         }
         self.size.add(entry.own_labels());
+        if let Some(index) = &mut self.by_label {
+            index.insert(&entry);
+        }
         self.states.push(entry);
     }
 
@@ -463,6 +460,9 @@ impl MemberList {
     fn remove(&mut self, position: usize, table: &Table<Member>) -> MemberState {
         let entry = self.states.swap_remove(position);
         self.size.remove(entry.own_labels());
+        if let Some(index) = &mut self.by_label {
+            index.remove(&entry);
+        }
         if let Some(moved) = self.states.get(position) {
             moved.member.position.set(position);
         }

@@ -430,3 +430,31 @@ fn an_up_down_counter_that_is_zero_in_every_snapshot_expires_only_when_it_is_idl
         assert!(count == usize::from(second <= 360) || (361..370).contains(&second), "{second}");
     }
 }
+
+/// A search of all members for each peer would take minutes.
+#[test]
+fn forget_finds_the_series_of_each_of_many_peers() {
+    const PEERS: u32 = 20_000;
+    test_support::run_isolated(|| {
+        let registry = Registry::new();
+        let engine = manual_engine(&registry);
+        let metric = registry.metric("sent_total", "Help.").keys(["peer", "ok"]).limit(1 << 16);
+        let sent: FamilyOf<Counter, (u32, bool)> = metric.family_of().unwrap();
+        for peer in 0..PEERS {
+            sent.at((peer, true)).inc();
+            sent.at((peer, false)).inc();
+            if peer % 7 == 0 {
+                sent.remove((peer, true));
+            }
+            if peer >= 10 {
+                sent.forget("peer", &peer.to_string());
+            }
+        }
+        sent.forget("ok", "false");
+        (0..5).for_each(|_| drop(engine.refresh()));
+        let now = engine.refresh();
+        let mut peers = Vec::from_iter(now.series().filter_map(|series| series.label("peer")));
+        peers.sort_unstable();
+        assert_eq!(peers, ["1", "2", "3", "4", "5", "6", "8", "9"]);
+    });
+}

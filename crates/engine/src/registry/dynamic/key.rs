@@ -279,11 +279,6 @@ pub(crate) fn values_of(key: &[Field]) -> impl Iterator<Item = &str> {
     bytes_of(key).map(|text| str::from_utf8(text).expect("the key was made of strings"))
 }
 
-/// Whether the value at `index` of `key` is `value`.
-pub(super) fn has_value(key: &[Field], index: usize, value: Packed<'_>) -> bool {
-    parts_of(key).nth(index).is_some_and(|(part, _)| is_key(part, &[value]))
-}
-
 /// [`RecentKeys`] is cleared when it reaches this many keys, which is the capacity of a hash table
 /// with 512 buckets at its maximum load of 7/8.
 const MAX_RECENT_KEYS: usize = 448;
@@ -361,8 +356,6 @@ mod tests {
             let texts = [&letters[..len], "é", &letters[len..]];
             let (values, key) = (packed(&texts), key_of(&packed(&texts)));
             assert!(is_key(&key, &values) && values_of(&key).eq(texts), "{len}");
-            assert!((0..3).all(|index| has_value(&key, index, values[index])), "{len}");
-            assert!(!has_value(&key, 0, values[1]) && !has_value(&key, 3, values[0]));
             for index in 0..len {
                 let mut other = texts[0].to_owned();
                 other.replace_range(index..=index, "!");

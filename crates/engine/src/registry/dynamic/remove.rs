@@ -173,6 +173,7 @@ impl DynamicFamily {
         self.is_full.store(false, Ordering::Relaxed);
         self.count_removal(ALL_MEMBERS);
         let states = std::mem::take(&mut members.states);
+        members.by_label = None;
         for entry in &states {
             self.table.remove(&entry.member);
             members.size.remove(entry.own_labels());
