@@ -13,6 +13,7 @@ mod bloom_filter;
 mod by_label;
 mod derived;
 mod encoding;
+mod format;
 mod insert;
 pub(crate) mod key;
 mod overflow;
@@ -23,7 +24,8 @@ pub(crate) mod size;
 mod sweep;
 
 pub(crate) use acquire::SeriesReservation;
-pub(crate) use insert::{Format, Purpose};
+pub(crate) use format::{Format, may_add_series};
+pub(crate) use insert::Purpose;
 pub(super) use key::RecentKeys;
 pub(crate) use key::hash_of;
 

@@ -263,3 +263,24 @@ fn any_type_with_hash_and_display_is_a_label_alone_or_in_a_tuple() {
         [r#"lost_total{kind="vote",peer="peer-2",why="late"} 4"#, r#"sent_total{peer="peer-2"} 3"#]
     );
 }
+
+/// `fork` waits for busy threads, so it would wait for whatever the `Display` waits for.
+#[test]
+fn a_label_is_formatted_while_the_thread_is_not_busy() {
+    #[derive(Hash)]
+    struct Peer(u8);
+    impl std::fmt::Display for Peer {
+        fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+            assert!(tachometer_kernel::sync::reentrancy::Busy::begin().is_some());
+            self.0.fmt(f)
+        }
+    }
+    let registry = Registry::new();
+    let calls: FamilyOf<tachometer::Timing, tachometer::Displayed<Peer>> =
+        registry.metric("calls", "Calls.").keys(["peer"]).family_of().unwrap();
+    calls.at(&Peer(1)).record(std::time::Duration::ZERO);
+    calls.at(&Peer(2)).start().stop();
+    calls.at(&Peer(3)).start_owned().stop();
+    drop(calls.handle(&Peer(4)));
+    assert_eq!((calls.at(&Peer(5)).count(), manual_engine(&registry).refresh().len()), (0, 4));
+}

@@ -8,11 +8,10 @@ use crate::record::owned::OwnedSeries;
 use crate::record::target::{Change, Storage};
 use crate::registry::allocation::is_float;
 use crate::registry::dynamic::key::Packed;
-use crate::registry::dynamic::{DynamicFamily, Format, Purpose, SeriesReservation};
+use crate::registry::dynamic::{DynamicFamily, Format, Purpose, SeriesReservation, may_add_series};
 use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::Arc;
 use tachometer_kernel::record::{Access, Update, apply};
-use tachometer_kernel::sync::reentrancy::Busy;
 
 /// A registered family.
 #[derive(Clone, Debug)]
@@ -84,11 +83,11 @@ impl SeriesTable {
                 return;
             }
             drop(access);
-            let Some(_busy) = Busy::begin() else {
+            if !may_add_series() {
                 // The thread is already inside the engine, so creating the series could deadlock.
                 // Use the overflow series, which is shared by all label values that have no series.
                 return change.apply_slowly(family.overflow_with_pending_export().place());
-            };
+            }
             let purpose = change.purpose();
             let Some(guard) = family.get_or_overflow(values, format, purpose) else { return };
             family.export_pending_overflow();
@@ -114,9 +113,9 @@ impl SeriesTable {
         let existing = if purpose == Purpose::Handle { family.try_acquire(values) } else { None };
         let guard = existing.or_else(|| {
             family.check_label_count(values);
-            let Some(_busy) = Busy::begin() else {
+            if !may_add_series() {
                 return (!family.has_ended()).then(|| family.acquire(values, None));
-            };
+            }
             let guard = family.get_or_overflow(values, format, purpose);
             family.export_pending_overflow();
             guard

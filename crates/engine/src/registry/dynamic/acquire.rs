@@ -17,7 +17,8 @@
 //! the family's lock, to make the member lend them. The loom model is
 //! `reference_through_a_lookup`.
 
-use super::insert::{Format, Purpose};
+use super::format::{Format, may_add_series};
+use super::insert::Purpose;
 use super::key::Packed;
 use super::removals::RING_LEN;
 use super::{DynamicFamily, Member, MemberState, hash_of};
@@ -104,9 +105,9 @@ impl DynamicFamily {
 
         // Use the overflow series if this thread is already inside the engine, for example because
         // a global allocator records metrics. Adding a member would then deadlock.
-        let Some(_busy) = Busy::begin() else {
+        if !may_add_series() {
             return existing.unwrap_or_else(|| self.overflow_with_pending_export().clone());
-        };
+        }
         let guard = self.get_or_overflow(values, format, purpose);
         self.export_pending_overflow();
         // `guard` is `None` if the family has ended. Its overflow series is then no longer
@@ -129,10 +130,9 @@ impl DynamicFamily {
         }
         // Relaxed: if a stale `is_full` wrongly reports the family as full, the later update
         // creates the series.
-        if self.is_full.load(Ordering::Relaxed) {
+        if self.is_full.load(Ordering::Relaxed) || !may_add_series() {
             return None;
         }
-        let _busy = Busy::begin()?;
         self.get_or_create(values, format, Purpose::Update).map(|guard| guard.place())
     }
 

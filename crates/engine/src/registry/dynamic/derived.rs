@@ -1,5 +1,6 @@
 //! The operations that only a [`FamilyOf`](crate::FamilyOf) needs.
 
+use super::format::{may_add_series, with_texts};
 use super::key::Packed;
 use super::{DynamicFamily, Format, Purpose};
 use crate::limits::{DEFAULT_FAMILY_LIMIT, LARGE_FAMILY_SERIES};
@@ -8,7 +9,6 @@ use crate::registry::series::Series;
 use crate::registry::series_labels::SeriesLabels;
 use crate::registry::{SlotGuard, Tables};
 use tachometer_kernel::record::Access;
-use tachometer_kernel::sync::reentrancy::Busy;
 
 impl DynamicFamily {
     /// Returns the series of `values` if it exists, without marking it as used. Like
@@ -23,11 +23,10 @@ impl DynamicFamily {
         if let Some(member) = self.get(&Access::enter(), hash, values) {
             return member.registration.upgrade().map(SlotGuard::new);
         }
-        let format = format.filter(|_| self.has_digests())?;
         // A thread that is inside the engine can neither allocate the texts nor take the lock.
-        let _busy = Busy::begin()?;
-        let texts = format();
-        self.scope.registry()?.with_tables(|tables| self.series_with(tables, &texts)?.acquire())
+        with_texts(format.filter(|_| self.has_digests() && may_add_series())?, |texts| {
+            self.scope.registry()?.with_tables(|tables| self.series_with(tables, texts)?.acquire())
+        })
     }
 
     /// Returns the series whose own labels have the values `texts`.

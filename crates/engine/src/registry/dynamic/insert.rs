@@ -1,5 +1,6 @@
 //! Adds members (series) to a family with dynamic labels.
 
+use super::format::{Format, with_texts};
 use super::key::{Packed, is_key};
 use super::{DynamicFamily, Member, MemberList, MemberState, Position, hash_of};
 use crate::limits::MAX_LABEL_VALUE_BYTES;
@@ -36,10 +37,6 @@ pub(crate) enum Purpose {
     /// The caller creates a handle, and the member is removed once all its handles are dropped.
     OwningHandle,
 }
-
-/// Returns the text of each label value, which a key that has a [digest](Encoding::Digest) lacks.
-/// It runs application code, so it is called outside all locks and updates.
-pub(crate) type Format<'a> = Option<&'a dyn Fn() -> Vec<String>>;
 
 /// Creates a series in the slots of `allocation`. `constant_labels` are those of its family, and
 /// must include the labels of `scope`.
@@ -91,11 +88,10 @@ impl DynamicFamily {
         if let Some(guard) = self.get_or_insert(values, &[], purpose) {
             return Some(guard);
         }
-        let texts = format.filter(|_| self.has_digests())?();
-        if texts.iter().any(|text| text.len() > MAX_LABEL_VALUE_BYTES) {
-            return None;
-        }
-        self.get_or_insert(values, &texts, purpose)
+        with_texts(format.filter(|_| self.has_digests())?, |texts| {
+            let are_valid = texts.iter().all(|text| text.len() <= MAX_LABEL_VALUE_BYTES);
+            are_valid.then(|| self.get_or_insert(values, texts, purpose))?
+        })
     }
 
     /// Logs an error, once, if a lookup does not have one value for each label.
