@@ -42,7 +42,7 @@
 //! | [`MAX_PREEMPTION`] beyond that timeout, for a thread that is waiting for a CPU | The snapshot is published as incomplete. | `tachometer_incomplete_cuts_total` |
 //! | [`MAX_STAGED_UPDATES`] of a group that opens during a cut | The group writes its updates directly, and the cut repeats if it overlaps the group. If that keeps happening, the snapshot is incomplete. | `tachometer_incomplete_cuts_total` |
 //! | [`MAX_STRAGGLERS`] threads named by an incomplete snapshot | Further threads are only counted. | `tachometer_moving_shards_total` |
-//! | [`STRAGGLER_SERIES`] series that name a thread which delayed a snapshot, each kept for [`STRAGGLER_SERIES_IDLE`] after the thread resumes | Further names share the series `overflow="true"`. | `tachometer_overflow_series_records_total` |
+//! | [`STRAGGLER_SERIES`] series that name a thread which delayed a snapshot, each kept for [`STRAGGLER_SERIES_IDLE`] after the thread resumes | Further names are left out. | `tachometer_overflow_series_records_total` |
 //! | [`CALLBACK_TIMEOUT`] for a gauge's callback, or a callback that runs before snapshots | Snapshots continue without the callback, and its gauge is NaN until the callback returns. | `tachometer_degradations` |
 //! | [`MAX_BLOCKED_CALLBACKS`] callbacks blocked at once in an engine, or 4 in one metric | The other callbacks of the engine or metric are skipped. | `tachometer_degradations` |
 //! | [`DEGRADATION_QUIET`] without dropped data, or up to [`DEGRADATION_RELAPSE`] for a recurring problem | Monitoring is no longer reported as degraded. | The log |
