@@ -13,6 +13,7 @@
 //! slots valid: a slot is not released for reuse while its handle, or a reference that borrows the
 //! handle, exists.
 
+mod advance;
 pub(crate) mod builder;
 pub(crate) mod bundle;
 pub(crate) mod computed_buckets;
@@ -34,6 +35,7 @@ pub(crate) mod lease;
 #[allow(unsafe_code)]
 mod metadata;
 mod methods;
+pub(crate) mod mistakes;
 pub(crate) mod operations;
 pub(crate) mod outlet;
 mod owned;

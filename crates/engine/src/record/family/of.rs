@@ -8,6 +8,7 @@ use super::table::SeriesTable;
 use crate::declaration::Label;
 use crate::record::bundle::BundleField;
 use crate::record::ignored::Setter;
+use crate::record::mistakes::{check_buckets, check_keys, check_metric, check_unit};
 use crate::registry::dynamic::{DynamicFamily, Purpose};
 use crate::{Buckets, Error, Kind, MetricBuilder, Precision, Registry, Unit};
 use std::fmt;
@@ -33,15 +34,18 @@ use std::time::Duration;
 ///
 /// If all labels are enums or booleans, every series is exported at zero from the registration on,
 /// unless they would exceed the limit, the family has an expiry, or the struct of labels has
-/// `#[metrics(start_at_zero = false)]`. Otherwise a series appears when it is first used.
+/// `#[metrics(start_at_zero = false)]`. With the default limit, there must also be fewer than
+/// [`LARGE_FAMILY_SERIES`](crate::limits::LARGE_FAMILY_SERIES). Otherwise a series appears when it is
+/// first used.
 ///
 /// # The limit
 ///
 /// The number of series is limited, by default to
 /// [`DEFAULT_FAMILY_LIMIT`](crate::limits::DEFAULT_FAMILY_LIMIT). Further label values, and values
-/// longer than [`MAX_LABEL_VALUE_BYTES`](crate::limits::MAX_LABEL_VALUE_BYTES), share one series
-/// labelled `overflow="true"`. `tachometer_overflow_series_records_total` counts the updates of
-/// that series.
+/// longer than [`MAX_LABEL_VALUE_BYTES`](crate::limits::MAX_LABEL_VALUE_BYTES), are counted in
+/// series labelled `overflow="true"`. Those keep the labels that are enums or booleans, and lack the
+/// others. The values of gauges and the totals of `advance_to` do not add up, so they are dropped
+/// instead. `tachometer_overflow_series_records_total` counts both cases.
 ///
 /// Label values that went to the overflow series can get a series of their own once the family has
 /// room. For an up-down counter, an increment can then be in the overflow series and the matching
@@ -123,7 +127,9 @@ impl<M: Element, L: Labels> FamilyOf<M, L> {
 
     /// Creates a family for use in a `static`. It registers itself in
     /// [`Registry::global`] on first use. See [`Counter::new`](crate::Counter::new).
+    #[track_caller]
     pub const fn new(name: &'static str, help: &'static str) -> Self {
+        check_metric(name, help);
         let inner = LazyFamily::new(Self::TYPE, name, help, L::NAMES);
         FamilyOf { inner, types: PhantomData }
     }
@@ -133,12 +139,14 @@ impl<M: Element, L: Labels> FamilyOf<M, L> {
     }
 
     /// Names the labels of a `static` family. Only a type that derives `Labels`, or comes from
-    /// [`labels!`](crate::labels), has names of its own.
+    /// [`labels!`](crate::labels), has names of its own. If any other family lacks this call, it logs
+    /// an error at its first use, and its labels are called `label_1`, `label_2` and so on.
     ///
     /// Has no effect on a registered family, whose next use then logs a warning.
     #[track_caller]
     pub const fn keys(mut self, names: &'static [&'static str]) -> Self {
         if self.inner.accepts(Setter::Keys) {
+            check_keys(names, L::COUNT, M::SERIES_KIND);
             self.inner.keys = names;
         }
         self
@@ -157,8 +165,8 @@ impl<M: Element, L: Labels> FamilyOf<M, L> {
     /// Registers a `static` family immediately.
     ///
     /// # Errors
-    /// Returns an error if the name is invalid, or is already registered with a different
-    /// definition or with labels of other types.
+    /// Returns an error if the labels have no names, or the name is already registered with a
+    /// different definition or with labels of other types.
     pub fn register(&self) -> Result<(), Error> {
         self.inner.register()
     }
@@ -192,7 +200,8 @@ impl<M: Element, L: Labels> FamilyOf<M, L> {
     ///
     /// A series that has handles is removed once they are dropped. A counter or histogram that
     /// is still being updated is removed after the first snapshot without a new update. A gauge
-    /// is not removed if it is set through [`at`](Self::at) after this call.
+    /// is not removed if it is set through [`at`](Self::at) after this call. Timers and guards
+    /// only delay the removal, and an up-down counter stays until it is zero.
     ///
     /// Using a removed series again restores it, as described for [`member`](Self::member).
     /// This method does nothing if the family has no label named `label`.
@@ -245,6 +254,7 @@ impl<M: Element, L: Labels> FamilyOf<M, L> {
     #[track_caller]
     pub const fn unit(mut self, unit: Unit) -> Self {
         if self.inner.accepts(Setter::Unit) {
+            check_unit(self.inner.name, unit);
             self.inner.options.unit = unit;
         }
         self
@@ -268,6 +278,7 @@ impl<M: Element, L: Labels> FamilyOf<M, L> {
     #[track_caller]
     pub const fn buckets(mut self, buckets: Buckets) -> Self {
         if self.inner.accepts(Setter::Buckets) {
+            check_buckets(buckets);
             self.inner.options.buckets = buckets;
         }
         self
@@ -315,6 +326,12 @@ impl<M: Element, L: Labels> FamilyOf<M, L> {
 pub fn origin_of<M: Element, L: Labels>(family: &FamilyOf<M, L>) -> Option<(Registry, &str)> {
     let family = family.dynamic();
     Some((family.registry_view()?, &family.definition().name))
+}
+
+/// Makes the overflow series of `family` keep the labels at `indexes`, which are strings with few
+/// values.
+pub fn keep_in_overflow<M: Element, L: Labels>(family: &FamilyOf<M, L>, indexes: &[usize]) {
+    indexes.iter().for_each(|index| family.dynamic().keep_in_overflow(*index));
 }
 
 impl<M: Element, L: Labels> Clone for FamilyOf<M, L> {

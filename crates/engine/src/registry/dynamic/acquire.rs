@@ -17,7 +17,8 @@
 //! the family's lock, to make the member lend them. The loom model is
 //! `reference_through_a_lookup`.
 
-use super::insert::{Format, Purpose};
+use super::format::{Format, may_add_series};
+use super::insert::Purpose;
 use super::key::Packed;
 use super::removals::RING_LEN;
 use super::{DynamicFamily, Member, MemberState, hash_of};
@@ -35,8 +36,8 @@ impl DynamicFamily {
     #[inline]
     pub(crate) fn acquire(&self, values: &[Packed<'_>], format: Format<'_>) -> SlotGuard {
         let hash = hash_of(values);
-        let guard =
-            FastAccess::try_enter().and_then(|access| self.acquire_existing(&access, hash, values));
+        let guard = FastAccess::try_enter()
+            .and_then(|access| self.acquire_existing(&access, hash, values, Purpose::Handle));
         guard.unwrap_or_else(|| self.acquire_slowly(hash, values, format, Purpose::Handle))
     }
 
@@ -48,8 +49,8 @@ impl DynamicFamily {
         }
         let hash = hash_of(values);
         match FastAccess::try_enter() {
-            Some(access) => self.acquire_existing(&access, hash, values),
-            None => self.acquire_existing(&Access::enter(), hash, values),
+            Some(access) => self.acquire_existing(&access, hash, values, Purpose::Handle),
+            None => self.acquire_existing(&Access::enter(), hash, values, Purpose::Handle),
         }
     }
 
@@ -59,9 +60,10 @@ impl DynamicFamily {
         access: &impl InUpdate,
         hash: u64,
         values: &[Packed<'_>],
+        purpose: Purpose,
     ) -> Option<SlotGuard> {
         let member = self.claim_existing(access, hash, values)?;
-        member.touch();
+        self.mark_use(member, purpose);
         member.registration.upgrade().map(SlotGuard::new)
     }
 
@@ -90,12 +92,11 @@ impl DynamicFamily {
         let access = Access::enter();
         let must_lend = purpose == Purpose::Reference
             && self.get(&access, hash, values).is_some_and(|member| !member.lends_slots());
-        let existing = self.acquire_existing(&access, hash, values);
+        let existing = self.acquire_existing(&access, hash, values, purpose);
         if existing.is_none()
-            && let Some(place) = self.place_for_update(&access, hash, values)
-            && place.slot as usize == self.overflow.slot()
+            && let Some(overflow) = self.overflow_if_no_room(&access, hash, values, purpose)
         {
-            return self.overflow.clone();
+            return overflow.clone();
         }
         drop(access);
         if !must_lend && let Some(guard) = existing {
@@ -104,9 +105,9 @@ impl DynamicFamily {
 
         // Use the overflow series if this thread is already inside the engine, for example because
         // a global allocator records metrics. Adding a member would then deadlock.
-        let Some(_busy) = Busy::begin() else {
+        if !may_add_series() {
             return existing.unwrap_or_else(|| self.overflow_with_pending_export().clone());
-        };
+        }
         let guard = self.get_or_overflow(values, format, purpose);
         self.export_pending_overflow();
         // `guard` is `None` if the family has ended. Its overflow series is then no longer
@@ -129,10 +130,9 @@ impl DynamicFamily {
         }
         // Relaxed: if a stale `is_full` wrongly reports the family as full, the later update
         // creates the series.
-        if self.is_full.load(Ordering::Relaxed) {
+        if self.is_full.load(Ordering::Relaxed) || !may_add_series() {
             return None;
         }
-        let _busy = Busy::begin()?;
         self.get_or_create(values, format, Purpose::Update).map(|guard| guard.place())
     }
 
@@ -176,7 +176,7 @@ impl Member {
     #[inline(always)]
     pub(crate) fn place_for_reference(&self) -> Option<Place> {
         let slot = self.lease.claim().filter(|_| self.lends_slots())?;
-        self.touch();
+        self.visit();
         Some(self.place(slot))
     }
 }

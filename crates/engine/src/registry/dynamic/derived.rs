@@ -1,13 +1,14 @@
 //! The operations that only a [`FamilyOf`](crate::FamilyOf) needs.
 
+use super::format::{may_add_series, with_texts};
 use super::key::Packed;
 use super::{DynamicFamily, Format, Purpose};
+use crate::limits::{DEFAULT_FAMILY_LIMIT, LARGE_FAMILY_SERIES};
 use crate::options::Encoding;
 use crate::registry::series::Series;
 use crate::registry::series_labels::SeriesLabels;
 use crate::registry::{SlotGuard, Tables};
 use tachometer_kernel::record::Access;
-use tachometer_kernel::sync::reentrancy::Busy;
 
 impl DynamicFamily {
     /// Returns the series of `values` if it exists, without marking it as used. Like
@@ -22,11 +23,10 @@ impl DynamicFamily {
         if let Some(member) = self.get(&Access::enter(), hash, values) {
             return member.registration.upgrade().map(SlotGuard::new);
         }
-        let format = format.filter(|_| self.has_digests())?;
         // A thread that is inside the engine can neither allocate the texts nor take the lock.
-        let _busy = Busy::begin()?;
-        let texts = format();
-        self.scope.registry()?.with_tables(|tables| self.series_with(tables, &texts)?.acquire())
+        with_texts(format.filter(|_| self.has_digests() && may_add_series())?, |texts| {
+            self.scope.registry()?.with_tables(|tables| self.series_with(tables, texts)?.acquire())
+        })
     }
 
     /// Returns the series whose own labels have the values `texts`.
@@ -63,7 +63,8 @@ impl DynamicFamily {
     }
 
     /// Creates a series for every combination of values, if all labels are enums or booleans. Does
-    /// nothing if the series would exceed the family's limit, or expire.
+    /// nothing if the series would expire, or exceed the family's limit. Without a limit of its own,
+    /// the family must also stay small, because few of very many combinations tend to be used.
     pub(crate) fn create_all_members(&self) {
         let mut sizes = Vec::new();
         for encoding in self.config.encodings {
@@ -71,7 +72,8 @@ impl DynamicFamily {
             sizes.push(texts.len());
         }
         let count = sizes.iter().copied().fold(1, usize::saturating_mul);
-        if count > self.config.limit || self.config.expire_after.is_some() {
+        let is_large = self.config.limit == DEFAULT_FAMILY_LIMIT && count >= LARGE_FAMILY_SERIES;
+        if is_large || count > self.config.limit || self.config.expire_after.is_some() {
             return;
         }
         for combination in 0..count {

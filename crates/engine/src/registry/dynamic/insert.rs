@@ -1,7 +1,8 @@
 //! Adds members (series) to a family with dynamic labels.
 
+use super::format::{Format, with_texts};
 use super::key::{Packed, is_key};
-use super::{DynamicFamily, Member, MemberState, Position, hash_of};
+use super::{DynamicFamily, Member, MemberList, MemberState, Position, hash_of};
 use crate::limits::MAX_LABEL_VALUE_BYTES;
 use crate::logging::{Level, log_message};
 use crate::options::Encoding;
@@ -27,6 +28,8 @@ pub(crate) enum Purpose {
     Update,
     /// The member is a gauge that is set to these bits. That happens before a snapshot can list it.
     Set(u64),
+    /// The caller makes a counter follow a total.
+    Total,
     /// The caller creates a timer or a guard, and later lookups may do so without the lock.
     Reference,
     /// The caller creates a handle, which keeps the member from expiring.
@@ -34,10 +37,6 @@ pub(crate) enum Purpose {
     /// The caller creates a handle, and the member is removed once all its handles are dropped.
     OwningHandle,
 }
-
-/// Returns the text of each label value, which a key that has a [digest](Encoding::Digest) lacks.
-/// It runs application code, so it is called outside all locks and updates.
-pub(crate) type Format<'a> = Option<&'a dyn Fn() -> Vec<String>>;
 
 /// Creates a series in the slots of `allocation`. `constant_labels` are those of its family, and
 /// must include the labels of `scope`.
@@ -59,7 +58,7 @@ pub(super) fn new_series(
 }
 
 impl DynamicFamily {
-    /// Returns the slot of `values`, creating the series if necessary. Returns the slot of the
+    /// Returns the slot of `values`, creating the series if necessary. Returns the slot of an
     /// overflow series if the family is full, and `None` if the family has ended.
     pub(crate) fn get_or_overflow(
         &self,
@@ -73,9 +72,7 @@ impl DynamicFamily {
         if self.has_ended() {
             return None;
         }
-        self.export_overflow();
-        self.count_overflow(hash_of(values), values);
-        Some(self.overflow.clone())
+        Some(self.create_overflow(values, purpose))
     }
 
     /// Like [`Self::get_or_overflow`], but returns `None` instead of the overflow series.
@@ -91,11 +88,10 @@ impl DynamicFamily {
         if let Some(guard) = self.get_or_insert(values, &[], purpose) {
             return Some(guard);
         }
-        let texts = format.filter(|_| self.has_digests())?();
-        if texts.iter().any(|text| text.len() > MAX_LABEL_VALUE_BYTES) {
-            return None;
-        }
-        self.get_or_insert(values, &texts, purpose)
+        with_texts(format.filter(|_| self.has_digests())?, |texts| {
+            let are_valid = texts.iter().all(|text| text.len() <= MAX_LABEL_VALUE_BYTES);
+            are_valid.then(|| self.get_or_insert(values, texts, purpose))?
+        })
     }
 
     /// Logs an error, once, if a lookup does not have one value for each label.
@@ -109,8 +105,8 @@ impl DynamicFamily {
         {
             let message = format!(
                 "the family {:?} has the labels {names:?}, but a lookup gave the values \
-                 {values:?}; its updates go to the series overflow=\"true\"; give one value for \
-                 each label",
+                 {values:?}; its updates go to the series overflow=\"true\", or are dropped if it \
+                 has gauges; give one value for each label",
                 self.name()
             );
             log_message(Level::Error, message);
@@ -134,7 +130,7 @@ impl DynamicFamily {
         }
     }
 
-    /// Returns the member for `values`. If the member exists, any pending removal is cancelled.
+    /// Returns the member for `values`. If the member exists, a pending expiry is cancelled.
     /// Otherwise it is created if the family has capacity. Returns `None` if the member cannot be
     /// created.
     ///
@@ -166,13 +162,14 @@ impl DynamicFamily {
         let hash = hash_of(values);
         if let Some(member) = self.table.find(hash, |member| is_key(&member.key, values)) {
             let entry = &mut members.states[member.position.get()];
-            entry.cancel_removal();
+            entry.postpone_removal();
             if creates_handle {
                 // Restart the idle time here, because updates through the handle will not mark the
                 // member as used.
                 entry.idle.restart_idle_time();
-            } else if self.updates_touch() || purpose == Purpose::Reference {
-                member.touch();
+                entry.is_forgotten = false;
+            } else {
+                self.mark_use(&member, purpose);
             }
             if purpose == Purpose::Reference {
                 // Relaxed: the lock orders this before the removal of the series. That looks only
@@ -204,7 +201,7 @@ impl DynamicFamily {
         }
         let is_adopted = existing.is_some();
         let has_room_for_key = members.has_room_for_key(self.limit());
-        let is_at_limit = members.states.len() >= self.limit() || !has_room_for_key;
+        let is_at_limit = members.size.is_full(self.limit()) || !has_room_for_key;
         let guard = if is_at_limit {
             None
         } else if let Some(series) = existing {
@@ -219,9 +216,9 @@ impl DynamicFamily {
         };
         // Without a slot, either the family is at its limit or the process has run out of slots.
         let Some(guard) = guard else {
-            self.export_overflow_in(&mut tables);
             // While there is room for aliases, only its text shows whether a value has a series.
-            self.is_full.store(!(is_at_limit && has_room_for_key), Ordering::Release);
+            let may_be_alias = is_at_limit && has_room_for_key && self.has_digests();
+            self.is_full.store(!may_be_alias, Ordering::Release);
             self.lacks_slots.store(!is_at_limit, Ordering::Release);
             self.scope.request_sweep();
             return None;
@@ -252,19 +249,13 @@ impl DynamicFamily {
             registration: Arc::downgrade(guard.registration()),
             position: Position::default(),
             is_touched: AtomicBool::new(!creates_handle && self.updates_touch()),
+            is_visited: AtomicBool::new(false),
             lends_slots: AtomicBool::new(purpose == Purpose::Reference),
         });
         member.position.set(members.states.len());
         self.table.insert(member.clone());
 
-        let len = members.states.len();
-        if len == members.states.capacity() {
-            // Grow by half instead of doubling: each scope has its own list, so spare capacity adds
-            // up.
-            members.states.reserve_exact((len / 2).max(2));
-        }
-
-        members.states.push(MemberState {
+        members.push(MemberState {
             member,
             guard: guard.clone(),
             idle: IdleState::default(),
@@ -274,8 +265,10 @@ impl DynamicFamily {
             is_forgotten: false,
             has_timers: false,
             is_adopted,
-            was_added_after_overflow: self.is_overflow_exported.load(Ordering::Relaxed),
+            was_added_after_overflow: self.overflowed.get().is_some(),
         });
+        let MemberList { states, size, .. } = &mut *members;
+        size.warn_if_large(self.name(), self.limit(), &mut states.iter().map(|it| it.own_labels()));
         Some(guard)
     }
 }
