@@ -12,6 +12,8 @@
 
 pub mod canary;
 #[doc(hidden)]
+pub mod charts;
+#[doc(hidden)]
 pub mod continuity;
 pub mod deployment;
 pub mod event_store;

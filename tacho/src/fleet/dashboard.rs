@@ -14,6 +14,7 @@ use tachometer::config::Span;
 use tachometer::declare::{Bundle, Series};
 use tachometer::query::{Answer, Query, QueryError, Settings, Source};
 use tachometer::serve::{EndpointError, EndpointRequest, rate_window};
+use tachometer_catalogue::charts::name_after_otlp;
 use tachometer_support::late::WINDOW_INTERVALS;
 
 use super::batches::for_each_batch;
@@ -62,6 +63,11 @@ impl std::fmt::Debug for Dashboard {
 }
 
 type JsonResult = Result<Value, EndpointError>;
+
+/// Returns the names under which a backend may have `series`.
+fn stored_names(series: &Series) -> Vec<String> {
+    [series.full_name().to_owned()].into_iter().chain(name_after_otlp(series)).collect()
+}
 
 impl Dashboard {
     /// Creates a dashboard over `source`, in which the event stores' series start with `prefix`.
@@ -125,9 +131,8 @@ impl Dashboard {
         };
         let series = self.find_series(name)?;
         let range = parse_range(request, Duration::from_secs(3_600))?;
-        let full_name = series.full_name();
-        let now = now_ms();
-        let covered = self.covered(full_name, range, now)?;
+        let (names, now) = (stored_names(series), now_ms());
+        let covered = self.covered(&names, range, now)?;
         let first = covered.map(|(first, _)| first).filter(|first| *first > now - to_ms(range));
         // Spend the points on the time that has data. Halving keeps the step the same for a while.
         let mut shown = range;
@@ -141,36 +146,39 @@ impl Dashboard {
         let start = end - to_ms(shown);
 
         let mut source_window = step;
-        for_each_batch(&*self.source, full_name, |batch| {
-            // The window exceeds the step once a batch has had samples to measure.
-            if source_window <= step {
-                source_window = rate_window(batch, full_name, (start, end), step);
-            }
-            Ok(())
-        })?;
+        for name in &names {
+            for_each_batch(&*self.source, name, |batch| {
+                // The window exceeds the step once a batch has had samples to measure.
+                if source_window <= step {
+                    source_window = rate_window(batch, name, (start, end), step);
+                }
+                Ok(())
+            })?;
+        }
         let window = source_window.max(self.min_rate_window());
         let rate_range = promql_duration(window);
-        let (query, statistic) = match series.kind() {
-            Kind::Counter => (format!("sum(rate({full_name}[{rate_range}]))"), "rate"),
-            Kind::Histogram => (self.p95_query(series.name(), &rate_range), "p95"),
-            _ => (format!("sum({full_name})"), "sum"),
-        };
-        let query = Query::parse(&query)?;
         let mut totals: BTreeMap<i64, f64> = BTreeMap::new();
-        let mut add = |source: &dyn Source| -> Result<(), QueryError> {
-            let answer = query.range(source, (start, end), step_ms, &self.settings)?;
-            if let Answer::Matrix(lines) = answer {
-                for &(time, value) in lines.iter().flat_map(|line| &line.floats) {
-                    *totals.entry(time).or_default() += value;
+        for name in &names {
+            let query = Query::parse(&match series.kind() {
+                Kind::Counter => format!("sum(rate({name}[{rate_range}]))"),
+                Kind::Histogram => self.p95_query(series.name(), &rate_range),
+                _ => format!("sum({name})"),
+            })?;
+            let mut add = |source: &dyn Source| -> Result<(), QueryError> {
+                let answer = query.range(source, (start, end), step_ms, &self.settings)?;
+                if let Answer::Matrix(lines) = answer {
+                    for &(time, value) in lines.iter().flat_map(|line| &line.floats) {
+                        *totals.entry(time).or_default() += value;
+                    }
                 }
+                Ok(())
+            };
+            if series.kind() == Kind::Histogram {
+                // The quantiles of batches do not add up.
+                add(&*self.source)?;
+            } else {
+                for_each_batch(&*self.source, name, add)?;
             }
-            Ok(())
-        };
-        if series.kind() == Kind::Histogram {
-            // The quantiles of batches do not add up.
-            add(&*self.source)?;
-        } else {
-            for_each_batch(&*self.source, full_name, add)?;
         }
 
         let mut points = Vec::new();
@@ -186,8 +194,12 @@ impl Dashboard {
             }
         }
         Ok(json!({
-            "metric": full_name,
-            "shows": statistic,
+            "metric": series.full_name(),
+            "shows": match series.kind() {
+                Kind::Counter => "rate",
+                Kind::Histogram => "p95",
+                _ => "sum",
+            },
             "range_seconds": range.as_secs_f64(),
             "covered_seconds": covered_seconds(covered),
             "step_seconds": step.as_secs_f64(),
@@ -213,9 +225,8 @@ impl Dashboard {
             bad_request(format!("`limit` must be a number from 1 to {MAX_ENTITIES}"))
         })?;
         let range = parse_range(request, Duration::from_secs(300))?;
-        let counter = format!("{}{counter}", self.bundle.prefix());
-        let now = now_ms();
-        let mut totals = self.increases(&counter, label, range, now)?;
+        let (names, now) = (stored_names(self.find_series(counter)?), now_ms());
+        let mut totals = self.increases(&names, label, range, now)?;
         // A store counts the entities beyond its limit of series in one series without the label.
         let unnamed = totals.remove("").unwrap_or(0.0);
         let mut entities: Vec<(&str, f64)> =
@@ -225,7 +236,7 @@ impl Dashboard {
         let (listed, unlisted) = entities.split_at(entities.len().min(limit));
         let remainder = unnamed + unlisted.iter().map(|(_, events)| events).sum::<f64>();
 
-        let seconds = covered_seconds(self.covered(&counter, range, now)?);
+        let seconds = covered_seconds(self.covered(&names, range, now)?);
         let rows = listed.iter().map(|&(entity, events)| {
             json!({"entity": entity, "events": events, "events_per_second": events / seconds})
         });
@@ -243,47 +254,51 @@ impl Dashboard {
         }))
     }
 
-    /// Returns the increase of `counter` within `range` before `now`, for each value of `label` that
-    /// has one.
+    /// Returns the increase of the `counters` within `range` before `now`, for each value of `label`
+    /// that has one.
     fn increases(
         &self,
-        counter: &str,
+        counters: &[String],
         label: &str,
         range: Duration,
         now: i64,
     ) -> Result<BTreeMap<String, f64>, QueryError> {
         let range = promql_duration(range);
-        let query = Query::parse(&format!("sum by ({label}) (increase({counter}[{range}])) > 0"))?;
         let mut totals: BTreeMap<String, f64> = BTreeMap::new();
-        for_each_batch(&*self.source, counter, |batch| {
-            if let Answer::Vector(samples) = query.instant(batch, now, &self.settings)? {
-                for sample in &samples {
-                    let Some(events) = sample.value.as_float() else { continue };
-                    let entity = sample.labels.get(label).unwrap_or_default();
-                    *totals.entry(entity.to_owned()).or_default() += events;
+        for name in counters {
+            let query = Query::parse(&format!("sum by ({label}) (increase({name}[{range}])) > 0"))?;
+            for_each_batch(&*self.source, name, |batch| {
+                if let Answer::Vector(samples) = query.instant(batch, now, &self.settings)? {
+                    for sample in &samples {
+                        let Some(events) = sample.value.as_float() else { continue };
+                        let entity = sample.labels.get(label).unwrap_or_default();
+                        *totals.entry(entity.to_owned()).or_default() += events;
+                    }
                 }
-            }
-            Ok(())
-        })?;
+                Ok(())
+            })?;
+        }
         Ok(totals)
     }
 
     /// Returns the start and the end of the time that has data, within `range` before `now`.
     ///
     /// That is the time for which the stores were watched, as their total of ingested events shows.
-    /// Only if they have no such total is `metric` searched, which may have thousands of series.
+    /// Only if they have no such total are the `metrics` searched, which may have thousands of series.
     fn covered(
         &self,
-        metric: &str,
+        metrics: &[String],
         range: Duration,
         now: i64,
     ) -> Result<Option<(i64, i64)>, EndpointError> {
         let (coverage, times) = (self.coverage(), (now - to_ms(range), now));
         let total = format!("{}events_ingested_total", self.bundle.prefix());
-        match coverage.of(&total, times)? {
-            None if metric != total => coverage.of(metric, times),
-            covered => Ok(covered),
+        for metric in [&total].into_iter().chain(metrics.iter().filter(|name| **name != total)) {
+            if let Some(covered) = coverage.of(metric, times)? {
+                return Ok(Some(covered));
+            }
         }
+        Ok(None)
     }
 
     fn coverage(&self) -> Coverage<'_> {

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Deserialize;
+use tachometer_catalogue::charts::with_exact_counts;
 
 use super::view::Threshold;
 
@@ -40,6 +41,9 @@ pub(super) struct Section {
 #[serde(default)]
 pub(super) struct PanelSpec {
     pub metric: String,
+    /// The type of the metric, such as `counter`.
+    #[serde(rename = "type")]
+    pub metric_type: String,
     pub labels: Vec<Label>,
     pub title: String,
     /// The type of chart, such as `lines`, `heatmap` or `timeline`.
@@ -55,6 +59,16 @@ pub(super) struct PanelSpec {
     pub thresholds: Vec<Threshold>,
     /// The value and name of each state, for a panel that plots states.
     pub states: Vec<(f64, String)>,
+}
+
+impl PanelSpec {
+    /// Returns the query for one of its targets. A count of events is not extrapolated.
+    pub fn query(&self, target: &Target) -> String {
+        if self.metric_type == "counter" && self.unit == "number" {
+            return with_exact_counts(&target.expression);
+        }
+        target.expression.clone()
+    }
 }
 
 #[derive(Clone, Debug, Deserialize)]

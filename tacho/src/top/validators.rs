@@ -7,6 +7,7 @@ use ratatui::style::Stylize;
 use ratatui::text::Line as Row;
 use tachometer::catalogue::hotstuff2::Conduct;
 use tachometer::query::InstantSample;
+use tachometer_catalogue::charts::with_exact_counts;
 
 use super::format::format_value;
 use super::names::LabelRoles;
@@ -38,10 +39,8 @@ fn states(chain: &str) -> String {
 pub(super) fn query(roles: &LabelRoles, range: Duration) -> String {
     let chain = roles.groups.join(", ");
     let missed = |duty| {
-        format!(
-            "round(increase(hotstuff_validator_missed_{duty}_total[{}s]))",
-            range.as_secs().max(1)
-        )
+        let seconds = range.as_secs().max(1);
+        with_exact_counts(&format!("increase(hotstuff_validator_missed_{duty}_total[{seconds}s])"))
     };
     let power = "hotstuff_validator_power_ratio".to_owned();
     let facts = [states(&chain), missed("proposals"), missed("votes"), power];
@@ -114,6 +113,20 @@ mod tests {
         let answer = query.instant(source, 0, &Settings::default()).unwrap();
         let Answer::Vector(samples) = answer else { panic!("{answer:?}") };
         worst_first(roles, &samples).into_iter().map(|it| (it.name, it.facts[0])).collect()
+    }
+
+    #[test]
+    fn misses_are_not_extrapolated() {
+        let labels = |name| [(METRIC_NAME, name), ("validator", "a")];
+        let misses = [(-50_000, 7.0), (-35_000, 8.0), (-20_000, 9.0), (-5_000, 10.0)];
+        let source = MemorySource::default()
+            .with(&labels(STATE), &[(0, 0.0)])
+            .with(&labels("hotstuff_validator_missed_proposals_total"), &misses);
+        let roles = LabelRoles::default();
+        let query = Query::parse(&query(&roles, Duration::from_secs(60))).unwrap();
+        let answer = query.instant(&source, 0, &Settings::default()).unwrap();
+        let Answer::Vector(samples) = answer else { panic!("{answer:?}") };
+        assert_eq!(worst_first(&roles, &samples)[0].facts[1], 3.0);
     }
 
     #[test]

@@ -5,8 +5,9 @@ use super::panel;
 use crate::built_in::bound_expecting;
 use serde_json::{Value, json};
 use std::time::Duration;
+use tachometer_catalogue::charts;
 use tachometer_engine::Kind;
-use tachometer_engine::declare::{Bundle, Panel, Series, Target, WINDOW};
+use tachometer_engine::declare::{Bundle, Panel, PanelUnit, Series, Target, WINDOW};
 
 /// The version of Grafana's dashboard schema. Later Grafana releases also read it.
 const SCHEMA_VERSION: u32 = 39;
@@ -54,15 +55,15 @@ pub fn draw_expected_latency(dashboard: &mut Dashboard, latency: Duration) {
     }
 }
 
-/// Returns the panels of `metric`. Prometheus's OTLP receiver adds `_total` to a counter that lacks
-/// it, so the rate of such a counter is taken under both names.
+/// Returns the panels of `metric`. Those that count events do not extrapolate.
 fn panels_of(metric: &Series) -> Vec<Panel> {
-    let (name, mut panels) = (metric.full_name(), metric.panels());
-    if matches!(metric.kind(), Kind::Counter | Kind::FloatCounter) && !name.ends_with("_total") {
-        let rate = format!("rate({name}[{WINDOW}])");
-        let targets = panels.iter_mut().flat_map(|panel| &mut panel.targets);
-        for target in targets.filter(|target| target.expression(WINDOW) == rate) {
-            *target = Target::new(format!("{rate} or rate({name}_total[{WINDOW}])"), target.legend);
+    let mut panels = charts::panels(metric);
+    for panel in &mut panels {
+        if metric.kind() == Kind::Counter && panel.unit == PanelUnit::Number {
+            for target in &mut panel.targets {
+                let exact = charts::with_exact_counts(&target.expression(WINDOW));
+                *target = Target::new(exact, target.legend);
+            }
         }
     }
     panels

@@ -517,10 +517,11 @@ bundle! {
             => asks("How slow are the slowest commits of each node?"), titled("Commit latency p99");
         "Elections":
         /// Leader changes in the last 5 minutes.
-        // `increase` extrapolates, so it is used only if the counter was reset.
-        "raft:leader_changes:increase5m" =
-            "(max_over_time(raft_leader_changes_total[5m]) - min_over_time(raft_leader_changes_total[5m]) \
-             unless resets(raft_leader_changes_total[5m]) > 0) or increase(raft_leader_changes_total[5m])"
+        // `RaftLeaderFlapping` must also fire if the changes are too many to count across a reset.
+        "raft:leader_changes:increase5m" = format!(
+            "{} or increase(raft_leader_changes_total[5m])",
+            crate::charts::with_exact_counts("increase(raft_leader_changes_total[5m])")
+        )
             => asks("How often has the leader changed recently?"), titled("Leader changes in 5 minutes"),
                plots("round(raft:leader_changes:increase5m)", "");
         "RPC":

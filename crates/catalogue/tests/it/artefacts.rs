@@ -130,7 +130,7 @@ impl Artefacts {
         for series in bundle.series() {
             let served: Vec<_> =
                 builtin.iter().filter(|panel| panel["metric"] == series.full_name()).collect();
-            let panels = series.panels();
+            let panels = tachometer_catalogue::charts::panels(series);
             require(
                 served.len() == panels.len(),
                 format!("the dashboard has {} panels of {}", served.len(), series.full_name()),

@@ -6,6 +6,7 @@ use tachometer::catalogue::raft::RaftMetrics;
 use tachometer::declare::{Bundle, Series};
 use tachometer::query::{Answer, Query, Settings};
 use tachometer::{History, ManualClock, Registry};
+use tachometer_catalogue::charts::with_exact_counts;
 use test_support::manual_engine_with_clock;
 
 const NOW: Duration = Duration::from_secs(1_700_000_000);
@@ -60,4 +61,14 @@ fn the_time_since_a_response_is_a_duration_on_leaders_only() {
     leader.follower_last_heartbeat.at(["2"]).set(NOW.as_secs_f64() - 3.0);
     follower.follower_last_heartbeat.at(["1"]).set(0.0);
     assert_eq!(lines(&registry, "Time since the last response"), [("leader".to_owned(), 3.0)]);
+}
+
+#[test]
+fn only_the_increase_of_a_plain_selector_is_replaced() {
+    for kept in ["increase((a + b)[1m:])", "my_increase(a[1m])", "increase(a[1m] offset 1m)"] {
+        assert_eq!(with_exact_counts(kept), kept);
+    }
+    let exact = with_exact_counts(r#"sum(increase(a{b=~"[cd]"}[$window])) + increase(e[5m])"#);
+    assert!(exact.starts_with(r#"sum(((a{b=~"[cd]"} - (a{b=~"[cd]"} offset $window)"#), "{exact}");
+    assert!(exact.contains(") + ((e - (e offset 5m)"), "{exact}");
 }

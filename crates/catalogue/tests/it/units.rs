@@ -147,6 +147,7 @@ impl<'a> Units<'a> {
                     seconds: l.seconds + sign * r.seconds,
                 };
                 match binary.op.name() {
+                    _ if binary.return_bool => Ok(None),
                     "*" => Ok(left.or(right).map(|_| combine(1))),
                     "/" => Ok(left.or(right).map(|_| combine(-1))),
                     "and" | "unless" => Ok(left),
@@ -173,7 +174,7 @@ impl<'a> Units<'a> {
         match name {
             "time" | "timestamp" => Ok(Some(SECONDS)),
             "rate" | "irate" | "deriv" => Ok(per_second(argument(0)?)),
-            "increase" | "delta" | "round" | "clamp_min" | "label_replace" => argument(0),
+            "increase" | "delta" | "round" | "floor" | "clamp_min" | "label_replace" => argument(0),
             "changes" | "resets" | "absent" => Ok(Some(COUNT)),
             // Undo the `rate` to get the unit of the histogram's observations.
             "histogram_quantile" => {

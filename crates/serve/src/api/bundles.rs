@@ -69,7 +69,7 @@ fn bundle_json(bundle: &Bundle, bounds: Bounds<'_>) -> Value {
 
 /// Returns the series' main panel, and one more for each additional unit.
 fn panels(series: &Series, bounds: Bounds<'_>) -> Vec<Value> {
-    let mut panels = series.panels();
+    let mut panels = tachometer_catalogue::charts::panels(series);
     for threshold in panels.iter_mut().flat_map(|panel| &mut panel.thresholds) {
         threshold.bound = bounds(threshold.alert, threshold.bound);
     }

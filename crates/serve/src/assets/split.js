@@ -30,7 +30,7 @@ import { state } from "./state.js";
 export const TOTAL = "*";
 
 /** Matches the rate or increase of a counter, whose series can be added. */
-const ADDITIVE = /^(?:round\(|sum without \([^)]*\) \()?(rate|increase)\([\w:]+(?:\{[^}]*\})?\[[^\]]+\]\)\)?$/;
+const ADDITIVE = /^(?:round\(|sum without \([^)]*\) \()?(rate|increase)\([\w:]+(?:\{[^}]*\})?\[[^\]]+\]\)(?:\)| or rate\([\w:]+\[\$window\]\))?$/;
 /** Matches the counters of the consensus bundles in which every node of a group counts the same events. */
 const REPLICATED = /_(committed|state_transitions|quorum_certificates|(leader|view|config)_changes)_total$/;
 
@@ -139,8 +139,10 @@ export function totalRate(spec) {
 export async function splittingLabels(spec, { from, to, step }) {
   const metrics = spec.histogram ? [spec.histogram, `${spec.histogram}_count`] : [spec.metric];
   const series = filtered(isHeatmap(spec) ? metrics.join(" or ") : ownTargets(spec)[0].expression, state.filter);
+  // Prometheus's OTLP receiver adds `_total` to a counter that lacks it.
+  const renamed = spec.targets.some(({ expression }) => expression.includes(`${spec.metric}_total[`)) ? [`${spec.metric}_total`] : [];
   /** @type {string[]} */
-  const all = await ask("labels", { "match[]": metrics, start: from, end: to });
+  const all = await ask("labels", { "match[]": [...metrics, ...renamed], start: from, end: to });
   const names = all.filter((name) => name !== "__name__" && /^[A-Za-z_]\w*$/.test(name));
   const results = await Promise.all(names.map((name) => {
     return ask("query", { query: `count(count by (${name}) (${series})) > 1`, time: to, range: to - from, step });

@@ -24,6 +24,13 @@ fn dashboard_download_stays_within_its_size_limit() {
 }
 
 #[test]
+fn events_are_counted_as_in_grafana() {
+    for line in tachometer_catalogue::charts::EXACT_COUNT {
+        assert!(include_str!("counts.js").contains(&format!("{line:?}")), "{line}");
+    }
+}
+
+#[test]
 fn scripts_lose_their_comments_but_keep_their_code_lines_and_licence() {
     let lines = [
         ("/*! A licence. */", "/*! A licence. */"),

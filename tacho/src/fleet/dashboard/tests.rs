@@ -2,6 +2,7 @@
 
 use tachometer::serve::EndpointAnswer;
 use tachometer::{Engine, History, Listener, ManualClock, Registry};
+use test_support::promql::memory::MemorySource;
 
 use super::*;
 use crate::time::unix_now;
@@ -70,4 +71,42 @@ fn a_time_series_is_the_sum_of_all_batches() {
     let points = series["points"].as_array().unwrap();
     let middle = points.iter().find(|point| number(&point["time"]) > start + 100.0).unwrap();
     assert!((number(&middle["value"]) - 3.0 * 820.0).abs() < 0.01, "{series}");
+}
+
+#[test]
+fn counters_that_otlp_has_renamed_are_read() {
+    let now = now_ms();
+    // Each counter gains two events a second.
+    let samples = Vec::from_iter((0..=400).map(|n| (now + (n - 200) * 1_000, 2.0 * n as f64)));
+    let mut source = MemorySource::default();
+    for (suffix, instance) in [("", "scraped"), ("_total", "pushed")] {
+        let name = format!("allsource_events_ingested_by_type{suffix}");
+        let labels = [("__name__", &*name), ("instance", instance), ("event_type", "order")];
+        source = source.with(&labels, &samples);
+    }
+    let dashboard = Arc::new(Dashboard::new(Arc::new(source), "allsource_", SECOND));
+    let engine = test_support::manual_engine(&Registry::new());
+    let answer = |handler: fn(&Dashboard, &EndpointRequest<'_>) -> JsonResult| -> Value {
+        let dashboard = dashboard.clone();
+        let builder = Listener::builder().endpoint("/route", move |request| {
+            Ok(EndpointAnswer::json(handler(&dashboard, request)?.to_string()))
+        });
+        let path = "/route?range=1m&metric=events_ingested_by_type";
+        let response = builder.responder(&engine).unwrap().respond("GET", path, []);
+        serde_json::from_slice(response.body()).unwrap()
+    };
+    let (top, series) = (answer(Dashboard::top_entities), answer(Dashboard::timeseries));
+    assert_eq!(number(&top["entities"][0]["events"]).round(), 240.0, "{top}");
+    assert_eq!(number(&series["points"][30]["value"]).round(), 4.0, "{series}");
+}
+
+#[test]
+fn the_panels_of_a_counter_read_the_name_that_otlp_gives_it() {
+    let registry = Registry::new();
+    let _store = EventStoreMetrics::register(&registry).unwrap();
+    let engine = test_support::manual_engine(&registry);
+    let builder = Listener::builder().query(Arc::new(MemorySource::default()), Settings::default());
+    let response = builder.responder(&engine).unwrap().respond("GET", "/api/v1/bundles", []);
+    let bundles = String::from_utf8_lossy(response.body());
+    assert!(bundles.contains(" or rate(allsource_events_ingested_by_type_total[$window])"));
 }

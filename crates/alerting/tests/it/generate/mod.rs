@@ -1,6 +1,7 @@
 //! Checks the generated Grafana and Prometheus files with those projects' own tools: Grafana's
 //! published types, `promtool`, and a Prometheus that scrapes this machine.
 
+mod counts;
 mod fleet;
 mod histograms;
 mod host;
