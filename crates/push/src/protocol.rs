@@ -151,6 +151,9 @@ pub trait Protocol: Send + fmt::Debug {
 
     /// Called when the target has accepted `part`. `answer` is the HTTP response body, or empty if
     /// there is none.
+    ///
+    /// Also called, with an empty `answer`, to give up a delta that the target has rejected as
+    /// invalid or too large for the second time, so that it does not spoil the next one.
     fn acknowledged(&mut self, _part: Part, _answer: &[u8]) {}
 
     /// Called when an HTTP target has rejected `part` with `status`.

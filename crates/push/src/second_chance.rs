@@ -1,6 +1,6 @@
-//! Lets what is normally sent only once, such as a staleness marker, follow a refused payload once
-//! more. The refusal may have had another cause. If the marker was the cause, sending it with every
-//! later snapshot would get them all refused.
+//! Lets what is normally sent only once, such as a staleness marker or a delta, follow a refused
+//! payload once more. The refusal may have had another cause. If that data was the cause, sending it
+//! with every later snapshot would get them all refused.
 
 use std::collections::VecDeque;
 

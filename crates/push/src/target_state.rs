@@ -28,13 +28,9 @@ use tachometer_engine::columns::{
 };
 use tachometer_engine::naming::Labels;
 use tachometer_engine::runtime::EngineHandle;
-use tachometer_net::delivery::{Patience, Reason, Status};
+use tachometer_net::delivery::{MAX_FLUSH_REFUSALS, Patience, Reason, Status};
 
 const PROTOCOL_PANICKED: &str = "its protocol panicked";
-
-/// The number of refused connections after which a flush stops waiting for a target. The second
-/// attempt resolves the hostname again, so it finds a server that has moved.
-const MAX_FLUSH_REFUSALS: u8 = 2;
 
 /// The schedule, spool and delivery state of one target.
 pub(super) struct TargetState {
@@ -271,6 +267,7 @@ impl TargetState {
             self.count_drop(DropReason::TooManyEnded);
         }
 
+        self.requeue_set_aside();
         if snapshot.generation() <= self.prepared_generation && !self.has_withheld_series {
             return;
         }
@@ -363,7 +360,7 @@ impl TargetState {
         // Requeue all of the snapshot's removed series. Some may have been delivered in another of
         // its payloads, but encoding their final values again does not count them twice.
         let lost = self.queued_removals.pop_front().unwrap_or_default();
-        // What a delta carried is always part of the next one.
+        // What a lost delta carried is part of the next one.
         let is_rejected = reason == DropReason::Refused && !self.target.protocol.waits();
         let is_resent = !is_rejected || self.second_chance.grant(part.generation);
         if is_resent {

@@ -1,7 +1,7 @@
 //! An endpoint is one destination of a handler, such as one URL. It has a queue, and a thread that
 //! delivers the queued notifications.
 
-use super::notification::Notification;
+use super::notification::{Notification, ReportedAlert};
 use super::queue::Queue;
 use super::settings::DeliverySettings;
 use super::tracker::{DueNotifications, Tracker};
@@ -13,7 +13,9 @@ use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::Error;
 use tachometer_engine::runtime::spawn_error;
-use tachometer_net::delivery::{self, Backoff, Delivery, Outcome, Reason};
+use tachometer_net::client::Deadline;
+use tachometer_net::delivery::{self, Backoff, Delivery, MAX_FLUSH_REFUSALS, Outcome, Reason};
+use tachometer_query::Labels;
 use tachometer_support::worker::{Mailbox, Worker};
 
 /// Makes one attempt to deliver notifications. The attempt should end within the given timeout.
@@ -49,6 +51,7 @@ impl Endpoint {
     ) -> Result<Endpoint, Error> {
         let DeliverySettings { timeout, min_backoff, max_backoff, .. } = *settings;
         let run = move |mailbox: &Mailbox<Delivery<Queue>>| {
+            let mut flush_refusals = 0;
             delivery::run(mailbox, |batch, flush_time_left| {
                 let attempt = AssertUnwindSafe(|| deliver(&batch, timeout.min(flush_time_left)));
                 // The panic hook has already printed the details.
@@ -59,6 +62,17 @@ impl Endpoint {
                 let mut delivery = mailbox.lock();
                 let outcome = delivery.queue.finish_attempt(outcome);
                 delivery.finish_attempt(&outcome);
+                // The final flush does not wait for a receiver that is not listening.
+                let is_in_flush = flush_time_left < Duration::MAX;
+                if is_in_flush && matches!(outcome, Outcome::Failed { reason: Reason::Connect, .. })
+                {
+                    flush_refusals += 1;
+                    if flush_refusals < MAX_FLUSH_REFUSALS {
+                        delivery.record_progress();
+                    } else {
+                        delivery.begin_flush(Deadline::after(Duration::ZERO));
+                    }
+                }
             });
             mailbox.lock().queue.close();
         };
@@ -70,11 +84,25 @@ impl Endpoint {
         Ok(Endpoint { kind, worker: worker.map_err(spawn_error)? })
     }
 
-    /// Queues the firing alerts that this endpoint has missed, if it is time to send them again.
-    pub(super) fn enqueue_missed(&self, now_ms: i64, tracker: &Tracker, rules: &Rules) {
-        let missed = self.worker.mailbox().lock().queue.missed(now_ms, |it| tracker.is_firing(it));
-        if let Some((alerts, max_len)) = missed {
-            self.enqueue_with(&tracker.repeat(now_ms, &alerts, rules), max_len);
+    /// Queues the reports that this endpoint has missed, if it is time to send them again. If
+    /// `is_urgent`, they do not wait for the queue to empty.
+    pub(super) fn enqueue_missed(
+        &self,
+        now_ms: i64,
+        is_urgent: bool,
+        tracker: &Tracker,
+        rules: &Rules,
+    ) {
+        let is_firing = |labels: &Labels| tracker.is_firing(labels);
+        let is_open = |reported: &ReportedAlert| match &self.kind {
+            NotificationKind::Groups { key, .. } => reported.is_open_at(key),
+            _ => false,
+        };
+        let missed =
+            self.worker.mailbox().lock().queue.missed(now_ms, is_urgent, is_firing, is_open);
+        if let Some(missed) = missed {
+            let max_len = missed.max_len;
+            self.enqueue_with(&tracker.repeat(now_ms, missed, rules), max_len);
         }
     }
 

@@ -13,6 +13,8 @@ pub const MAX_NOTIFY_ENDPOINTS: usize = 32;
 pub const DEFAULT_NOTIFY_QUEUE: usize = 10_000;
 /// The highest allowed queue limit for one notifier endpoint.
 pub const MAX_NOTIFY_QUEUE: usize = 1_000_000;
+/// The maximum number of refused or dropped resolutions that are kept for one webhook.
+pub(super) const MAX_MISSED_RESOLUTIONS: usize = DEFAULT_NOTIFY_QUEUE;
 /// The maximum number of alerts in one request to Alertmanager, as in Prometheus.
 pub const MAX_NOTIFY_BATCH: usize = 64;
 /// The maximum number of alerts in one webhook message.

@@ -88,7 +88,7 @@ impl Notifier {
     ///
     /// Blocks until delivery finishes or `timeout` expires. An attempt or callback that hangs is
     /// left running in the background. A backoff in progress is cut short, but a delay that the
-    /// server requested is not.
+    /// server requested is not. A receiver that refuses the connection twice is not waited for.
     ///
     /// Notifications that are still queued at the end are dropped, as are any that arrive later.
     /// Calling this method again returns the final status.
@@ -123,8 +123,9 @@ impl RuleObserver for Notifier {
         }
         // The lock is held throughout, so that the queues stay in evaluation order.
         let mut tracker = self.tracker.lock();
+        let is_urgent = false;
         for endpoint in &self.endpoints {
-            endpoint.enqueue_missed(now_ms, &tracker, rules);
+            endpoint.enqueue_missed(now_ms, is_urgent, &tracker, rules);
         }
         let due = tracker.process_evaluation(now_ms, evaluation, rules);
         for endpoint in &self.endpoints {
@@ -139,7 +140,8 @@ impl RuleObserver for Notifier {
         let tracker = self.tracker.lock();
         for endpoint in &self.endpoints {
             let now_ms = endpoint.worker.mailbox().lock().queue.end_delay_of_missed();
-            endpoint.enqueue_missed(now_ms, &tracker, rules);
+            let is_urgent = true;
+            endpoint.enqueue_missed(now_ms, is_urgent, &tracker, rules);
         }
     }
 

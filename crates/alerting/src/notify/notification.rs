@@ -143,6 +143,11 @@ impl ReportedAlert {
         self.alert.state == AlertState::Firing
     }
 
+    /// Returns whether the webhook `key` has accepted the firing alert, but not its resolution.
+    pub(super) fn is_open_at(&self, key: &str) -> bool {
+        self.incident.read(|progress| progress.open_at.contains(key))
+    }
+
     /// Returns the rank of the alert's severity. Lower is worse.
     pub(super) fn rank(&self) -> usize {
         crate::severity::rank(self.alert.labels.get("severity").unwrap_or("warning"))

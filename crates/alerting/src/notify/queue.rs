@@ -3,18 +3,18 @@
 //!
 //! Notifications stay queued while they are in flight, so that they keep their position after a
 //! failure. The notifications in flight are at the front, up to `last_in_flight`, except for
-//! one that they have overtaken. Alerts for Alertmanager are resent periodically, and a resent
+//! any that they have overtaken. Alerts for Alertmanager are resent periodically, and a resent
 //! alert replaces its queued copy.
 //!
 //! A full queue drops the oldest notification that reports only resolved alerts. If there is none,
 //! it drops the oldest notification. A notification in flight is never dropped.
 //!
-//! If a dropped notification was the only report that an alert is firing, the queue remembers the
-//! alert so that it can be reported later. See [`MissedAlerts`].
+//! If a dropped notification was the only report of an alert's change, the queue remembers the
+//! change so that it can be reported later. See [`MissedAlerts`].
 
 use super::metrics::{DropReason, Reporter};
-use super::missed::MissedAlerts;
-use super::notification::{AlertKey, Notification};
+use super::missed::{MissedAlerts, Repeat};
+use super::notification::{AlertKey, Notification, ReportedAlert};
 use super::settings::DeliverySettings;
 use super::status::HandlerStatus;
 use crate::notify::limits::MAX_NOTIFY_BATCH;
@@ -31,7 +31,7 @@ pub(super) struct Queue {
     entries: Entries,
     missed: MissedAlerts,
     patience: Patience,
-    /// The position of the entry that the next attempt, or the one in progress, skips.
+    /// The next attempt, or the one in progress, skips the entries up to this position.
     overtaken: Option<u64>,
     /// Entries up to this position are sent one at a time, because their batch was rejected.
     unbatched_until: Option<u64>,
@@ -98,18 +98,32 @@ impl Queue {
         self.reporter.set_queue_length(self.entries.by_position.len());
     }
 
-    /// Returns the missed alerts that are to be queued again at the evaluation at `now_ms`, and the
-    /// maximum number in a message. Waits until the queue is empty, because they might otherwise be
-    /// dropped again, or be in it already.
+    /// Returns the missed reports that are to be queued again at the evaluation at `now_ms`. Unless
+    /// `is_urgent`, waits until the queue is empty, because they might otherwise be dropped again.
+    /// `is_open` tells whether the endpoint has accepted an incident, but not its resolution.
     pub(super) fn missed(
         &mut self,
         now_ms: i64,
+        is_urgent: bool,
         is_firing: impl Fn(&Labels) -> bool,
-    ) -> Option<(Vec<Labels>, usize)> {
-        self.missed.advance(now_ms, is_firing);
+        is_open: impl Fn(&ReportedAlert) -> bool,
+    ) -> Option<Repeat> {
+        let is_idle = self.entries.by_position.is_empty();
+        // A queued message may yet open an incident.
+        self.missed.advance(now_ms, is_firing, |reported| !is_idle || is_open(reported));
         self.reporter.set_behind(!self.missed.is_empty());
-        let is_idle = self.entries.by_position.is_empty() && !self.is_closed;
-        if is_idle { self.missed.take_due() } else { None }
+        if self.is_closed || !(is_idle || is_urgent) {
+            return None;
+        }
+        let mut repeat = self.missed.take_due()?;
+        // The latest queued report of an alert says what the endpoint is about to know.
+        let queued = self.entries.by_position.values().flat_map(Notification::alerts_sent_once);
+        let queued: HashMap<_, _> = queued.collect();
+        repeat.firing.retain(|labels| queued.get(labels) != Some(&true));
+        repeat.resolved.retain(|one| {
+            queued.get(&one.alert.labels).map_or_else(|| is_open(one), |is_firing| *is_firing)
+        });
+        Some(repeat)
     }
 
     /// Makes the missed alerts due, and returns the time of the latest evaluation.
@@ -119,16 +133,18 @@ impl Queue {
 
     /// Applies the result of an attempt to the entries in flight, and returns its outcome.
     pub(super) fn finish_attempt(&mut self, outcome: Outcome) -> Outcome {
-        let outcome = self.patience.review(outcome, self.entries.by_position.len() > 1);
+        let waiting = self.entries.by_position.len().saturating_sub(1);
+        let outcome = self.patience.review(outcome, waiting);
         let overtaken = self.overtaken.take();
         let first = self.entries.by_position.first_key_value().map(|(position, _)| *position);
         match outcome {
-            Outcome::Overtaken { .. } if first == self.entries.last_in_flight => {
-                self.overtaken = first;
+            Outcome::Overtaken { count, .. } if first == self.entries.last_in_flight => {
+                self.overtaken = self.entries.by_position.keys().nth(count - 1).copied();
             }
             // A batch is taken apart before any of its alerts is passed over.
             Outcome::Overtaken { .. } | Outcome::Resend { .. } => {
                 self.unbatched_until = self.entries.last_in_flight;
+                self.patience.restart_trials();
             }
             _ => {}
         }
@@ -160,9 +176,12 @@ impl Queue {
         outcome
     }
 
-    /// Drops the entry that the `accepted` ones have overtaken, and updates the missed alerts.
+    /// Drops the entries that the `accepted` ones have overtaken, and updates the missed alerts.
     fn finish_delivery(&mut self, accepted: &[Notification], overtaken: Option<u64>) {
-        if let Some(entry) = overtaken.and_then(|position| self.entries.remove(position)) {
+        while let Some(&first) = self.entries.by_position.keys().next()
+            && Some(first) <= overtaken
+            && let Some(entry) = self.entries.remove(first)
+        {
             self.missed.add_refused(&entry, false);
             self.reporter.set_behind(!self.missed.is_empty());
             self.reporter.report_overtaken();
@@ -286,14 +305,14 @@ impl Entries {
         self.remove(position)
     }
 
-    /// Removes and returns the entries in flight, which exclude the `overtaken` one. If
+    /// Removes and returns the entries in flight, which follow those up to `overtaken`. If
     /// `is_retried`, an entry stays queued for the next attempt, unless a newer copy is queued.
     fn remove_in_flight(&mut self, overtaken: Option<u64>, is_retried: bool) -> Vec<Notification> {
         let Some(last_in_flight) = self.last_in_flight.take() else { return Vec::new() };
         let mut finished_positions = Vec::new();
         for (position, entry) in self.by_position.range(..=last_in_flight) {
             let is_latest = entry.key().is_none_or(|key| self.by_key.get(&key) == Some(position));
-            if Some(*position) != overtaken && !(is_retried && is_latest) {
+            if Some(*position) > overtaken && !(is_retried && is_latest) {
                 finished_positions.push(*position);
             }
         }

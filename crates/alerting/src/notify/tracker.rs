@@ -14,6 +14,7 @@
 mod round;
 
 use super::faults::{Changes, Fault, Faults};
+use super::missed::Repeat;
 use super::notification::{GroupChange, Notice, PostableAlert, ReportedAlert};
 use super::pending;
 use crate::rules::incidents::{GroupName, Incident, Ledger};
@@ -179,10 +180,16 @@ impl Tracker {
         self.alerts.get(labels).is_some_and(|tracked| tracked.reported.is_some())
     }
 
-    /// Reports those of the `missed` alerts again that are firing and not silenced.
-    pub(super) fn repeat(&self, now_ms: i64, missed: &[Labels], rules: &Rules) -> DueNotifications {
+    /// Reports those of the `missed` alerts again that are firing and not silenced, and the missed
+    /// resolutions of alerts that do not fire again.
+    pub(super) fn repeat(&self, now_ms: i64, missed: Repeat, rules: &Rules) -> DueNotifications {
         let (mut notices, mut changes) = (Vec::new(), Changes::new());
-        let firing = missed.iter().filter_map(|labels| self.alerts.get(labels)?.reported.as_ref());
+        for reported in missed.resolved.into_iter().filter(|it| !self.is_firing(&it.alert.labels)) {
+            let group = reported.incident.identity.webhook_group();
+            changes.get_or_default(group).push(ReportedAlert { is_repeat: false, ..reported });
+        }
+        let firing =
+            missed.firing.iter().filter_map(|labels| self.alerts.get(labels)?.reported.as_ref());
         for reported in firing.filter(|reported| !rules.is_silenced(&reported.alert, now_ms)) {
             let (identity, alert) = (&reported.incident.identity, &reported.alert);
             notices.push(Arc::new(Notice {

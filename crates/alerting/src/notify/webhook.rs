@@ -81,8 +81,7 @@ impl Webhook {
 /// Returns `change` without the reports that the webhook `key` accepted from an earlier process.
 pub(super) fn without_repeats(change: &Arc<GroupChange>, key: &str) -> Arc<GroupChange> {
     let is_known = |reported: &ReportedAlert| {
-        let is_open = || reported.incident.read(|progress| progress.open_at.contains(key));
-        reported.is_repeat && is_open() == reported.is_firing()
+        reported.is_repeat && reported.is_open_at(key) == reported.is_firing()
     };
     if !change.changed.iter().any(is_known) {
         return change.clone();

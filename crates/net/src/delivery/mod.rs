@@ -25,6 +25,10 @@ use crate::client::Deadline;
 use std::time::{Duration, Instant};
 use tachometer_support::worker::Mailbox;
 
+/// The number of refused connections after which a flush stops waiting for an endpoint. The second
+/// attempt resolves the hostname again, so it finds a server that has moved.
+pub const MAX_FLUSH_REFUSALS: u8 = 2;
+
 /// The items that wait for delivery to one endpoint.
 pub trait Queue {
     /// What one attempt sends.

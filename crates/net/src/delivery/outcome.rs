@@ -17,11 +17,13 @@ pub enum Outcome {
         /// The delay that the endpoint requested.
         retry_after: Option<Duration>,
     },
-    /// The batch stays queued, and the next one is tried at once. If the endpoint accepts that one,
-    /// this one is dropped. See [`Patience`](super::Patience).
+    /// The batch stays queued, and a later one is tried at once. If the endpoint accepts that one,
+    /// those before it are dropped. See [`Patience`](super::Patience).
     Overtaken {
         /// A description without secrets.
         message: String,
+        /// The number of batches to pass over, including this one.
+        count: usize,
     },
     /// The endpoint rejected the batch, which is re-encoded and resent immediately.
     Resend {

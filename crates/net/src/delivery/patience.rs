@@ -6,9 +6,9 @@
 //!
 //! - After a 429, the batch is dropped. Mimir answers so for one series over a limit, although it
 //!   has written the others, so every batch must get its turn.
-//! - After a 500, the next batch is tried once. Only if that is accepted is the first one dropped,
-//!   so an outage loses nothing. Batches further back are not tried: a store that had accepted one
-//!   would refuse all earlier ones as out of order.
+//! - After a 500, a later batch is tried once, without a backoff. Only if that is accepted are the
+//!   ones before it dropped, so an outage loses nothing unless it ends between those two attempts.
+//!   Each such trial reaches one batch further, and after [`MAX_OVERTAKEN`] the trials begin anew.
 //!
 //! The count belongs to the endpoint. If it began anew with each batch, a fault in every snapshot
 //! would let the queue fall behind for good.
@@ -21,6 +21,9 @@ const MAX_DECLINED_ATTEMPTS: u32 = 10;
 /// The number of batches in a row that must be accepted before declined attempts are forgotten. It
 /// is more than the requests of one snapshot, of which the same one may be declined each time.
 const ACCEPTED_TO_FORGET: u32 = 100;
+/// The most batches that a trial passes over. A store that has accepted a batch refuses all earlier
+/// ones as out of order, so this is also the most that the end of an outage can cost.
+const MAX_OVERTAKEN: usize = 8;
 
 /// Decides when the first batch of one queue gives way.
 #[derive(Debug, Default)]
@@ -29,6 +32,8 @@ pub struct Patience {
     declined: u32,
     /// The number of batches that were accepted since an attempt was last declined.
     accepted: u32,
+    /// The number of batches that the latest trial passed over, while every attempt gets a 500.
+    overtaken: usize,
     next: Attempt,
 }
 
@@ -42,10 +47,13 @@ enum Attempt {
 }
 
 impl Patience {
-    /// Returns the outcome to apply after an attempt that ended with `outcome`. `holds_back` is
-    /// whether a later batch waits that could be sent instead.
-    pub fn review(&mut self, outcome: Outcome, holds_back: bool) -> Outcome {
+    /// Returns the outcome to apply after an attempt that ended with `outcome`. `waiting` is the
+    /// number of later batches that could be sent instead.
+    pub fn review(&mut self, outcome: Outcome, waiting: usize) -> Outcome {
         let attempt = std::mem::take(&mut self.next);
+        if !matches!(outcome, Outcome::Failed { reason: Reason::ServerError, .. }) {
+            self.restart_trials();
+        }
         match &outcome {
             Outcome::Delivered => {
                 self.accepted = self.accepted.saturating_add(1);
@@ -58,8 +66,8 @@ impl Patience {
                     self.accepted = 0;
                     self.declined = self.declined.saturating_add(1);
                     let is_exhausted = self.declined >= MAX_DECLINED_ATTEMPTS;
-                    if is_exhausted && holds_back && attempt != Attempt::Trial {
-                        return self.give_way(*reason, message);
+                    if is_exhausted && waiting > 0 && attempt != Attempt::Trial {
+                        return self.give_way(*reason, message, waiting);
                     }
                 }
                 self.next = Attempt::Retry;
@@ -74,13 +82,20 @@ impl Patience {
         self.declined = MAX_DECLINED_ATTEMPTS;
     }
 
-    fn give_way(&mut self, reason: Reason, message: &str) -> Outcome {
+    /// Makes the next trial pass over only the first batch.
+    pub fn restart_trials(&mut self) {
+        self.overtaken = 0;
+    }
+
+    fn give_way(&mut self, reason: Reason, message: &str, waiting: usize) -> Outcome {
         if reason == Reason::Throttled {
             let advice = "retries have not helped, so later data goes ahead; check its limits";
             return Outcome::Dropped { reason, message: format!("{message}; {advice}") };
         }
         self.next = Attempt::Trial;
-        Outcome::Overtaken { message: message.to_owned() }
+        let can_reach_further = self.overtaken < waiting.min(MAX_OVERTAKEN);
+        self.overtaken = if can_reach_further { self.overtaken + 1 } else { 1 };
+        Outcome::Overtaken { message: message.to_owned(), count: self.overtaken }
     }
 }
 
@@ -91,7 +106,7 @@ mod tests {
     /// Returns the number of attempts that fail for `reason` until a batch gives way, up to 100.
     fn attempts(patience: &mut Patience, reason: Reason) -> Option<u32> {
         (1..=100).find(|_| {
-            !matches!(patience.review(Outcome::failed(reason, ""), true), Outcome::Failed { .. })
+            !matches!(patience.review(Outcome::failed(reason, ""), 1), Outcome::Failed { .. })
         })
     }
 
@@ -104,18 +119,34 @@ mod tests {
     }
 
     #[test]
+    fn trials_reach_one_batch_further_each_time_up_to_the_limit() {
+        for (waiting, expected) in
+            [(2, [1, 2, 1, 2, 1, 2, 1, 2, 1]), (99, [1, 2, 3, 4, 5, 6, 7, 8, 1])]
+        {
+            let mut patience = Patience::default();
+            let counts = (0..100).filter_map(|_| {
+                match patience.review(Outcome::failed(Reason::ServerError, ""), waiting) {
+                    Outcome::Overtaken { count, .. } => Some(count),
+                    _ => None,
+                }
+            });
+            assert_eq!(Vec::from_iter(counts.take(9)), expected);
+        }
+    }
+
+    #[test]
     fn patience_returns_when_a_retry_succeeds_or_many_batches_are_accepted() {
         let mut patience = Patience::default();
         assert_eq!(attempts(&mut patience, Reason::Throttled), Some(10));
         for (accepted, expected) in [(0, 1), (99, 1), (100, 10)] {
             for _ in 0..accepted {
-                patience.review(Outcome::Delivered, true);
+                patience.review(Outcome::Delivered, 1);
             }
             assert_eq!(attempts(&mut patience, Reason::Throttled), Some(expected), "{accepted}");
         }
-        let alone = patience.review(Outcome::failed(Reason::Throttled, ""), false);
+        let alone = patience.review(Outcome::failed(Reason::Throttled, ""), 0);
         assert!(matches!(alone, Outcome::Failed { .. }));
-        patience.review(Outcome::Delivered, true);
+        patience.review(Outcome::Delivered, 1);
         assert_eq!(attempts(&mut patience, Reason::Throttled), Some(10));
     }
 }

@@ -125,7 +125,7 @@ impl<F: LabelEnum + From<Reason>, D: LabelEnum> Reporter<F, D> {
                 }
             }
             Outcome::Failed { reason, message, .. } => self.report_retry(*reason, message),
-            Outcome::Overtaken { message } => {
+            Outcome::Overtaken { message, .. } => {
                 self.overtaken_error.clone_from(message);
                 self.report_retry(Reason::ServerError, message);
             }

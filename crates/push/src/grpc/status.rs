@@ -74,7 +74,9 @@ fn failure(code: usize, headers: &HeaderMap, context: &CallContext) -> Outcome {
         8 => "it specified no retry delay, so the error is permanent",
         _ => "it rejected the payload as invalid",
     };
-    Outcome::refused(format!("{message}; {advice}"))
+    // INVALID_ARGUMENT blames the payload's content, and RESOURCE_EXHAUSTED its size.
+    let reason = if matches!(code, 3 | 8) { Reason::Invalid } else { Reason::Refused };
+    Outcome::Dropped { reason, message: format!("{message}; {advice}") }
 }
 
 #[cfg(test)]

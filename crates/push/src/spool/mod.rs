@@ -38,7 +38,7 @@ pub(super) struct Entry {
     bytes: usize,
     /// Whether the entry is in the file.
     is_written: bool,
-    /// Whether [`Spool::overtake_first`] has put the next entry ahead of this one.
+    /// Whether [`Spool::overtake`] has put a later entry ahead of this one.
     is_overtaken: bool,
 }
 
@@ -254,20 +254,25 @@ impl Spool {
         Some(entry)
     }
 
-    /// Puts the second entry first, until [`restore_order`](Self::restore_order).
-    pub(super) fn overtake_first(&mut self) {
-        if self.entries.len() > 1 {
-            self.entries[0].is_overtaken = true;
-            self.entries.swap(0, 1);
+    /// Puts the entry behind the first `count` ahead of them, until
+    /// [`restore_order`](Self::restore_order).
+    pub(super) fn overtake(&mut self, count: usize) {
+        if let Some(later) = self.entries.remove(count) {
+            self.entries.range_mut(..count).for_each(|entry| entry.is_overtaken = true);
+            self.entries.push_front(later);
         }
     }
 
-    /// Makes the overtaken entry the first again. Returns `false` if there is none.
-    pub(super) fn restore_order(&mut self) -> bool {
-        let index = self.entries.iter().position(|entry| entry.is_overtaken);
-        let Some(entry) = index.and_then(|index| self.entries.remove(index)) else { return false };
-        self.entries.push_front(Entry { is_overtaken: false, ..entry });
-        true
+    /// Makes the overtaken entries the first again, and returns their number.
+    pub(super) fn restore_order(&mut self) -> usize {
+        let mut count = 0;
+        while let Some(index) = self.entries.iter().rposition(|entry| entry.is_overtaken)
+            && let Some(entry) = self.entries.remove(index)
+        {
+            self.entries.push_front(Entry { is_overtaken: false, ..entry });
+            count += 1;
+        }
+        count
     }
 
     /// Returns the generation of the oldest snapshot that this process has a payload queued for.

@@ -3,11 +3,14 @@
 //! The position is a snapshot of the engine, not the state of an encoder. The next pusher encodes
 //! that snapshot with its own filter and protocol, and acknowledges the payloads without sending
 //! them. This works for any format of deltas, and after the settings have changed.
+//!
+//! The payloads that the earlier pusher could not deliver are *inherited*. No later delta includes
+//! them, so one that is refused is set aside, and queued again ahead of each push.
 
 use super::{PROTOCOL_PANICKED, StartContext, TargetState};
 use crate::ledger::{Account, Position, Push};
-use crate::metrics::FailureReason;
-use crate::protocol::Part;
+use crate::metrics::{DropReason, FailureReason};
+use crate::protocol::{Part, Payload};
 use crate::spool::Entry;
 use crate::validated::ValidatedTarget;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -18,6 +21,9 @@ use tachometer_engine::columns::{
 };
 use tachometer_engine::diagnostics::{self, Level, log_message};
 use tachometer_engine::runtime::EngineHandle;
+
+/// The generation of inherited payloads, which no pushed snapshot has.
+const INHERITED_GENERATION: u64 = 0;
 
 /// Follows what a target of deltas has received.
 pub(super) struct Handover {
@@ -32,6 +38,10 @@ pub(super) struct Handover {
     /// Whether the target's removed series include some that it may have received.
     may_repeat_removed: bool,
     has_logged_standby: bool,
+    /// The inherited payloads that the target has refused since the last push.
+    set_aside: Vec<Payload>,
+    /// Whether inherited payloads have been queued a second time.
+    has_requeued: bool,
 }
 
 impl Handover {
@@ -45,6 +55,8 @@ impl Handover {
             lost_payload_count: 0,
             may_repeat_removed: false,
             has_logged_standby: false,
+            set_aside: Vec::new(),
+            has_requeued: false,
         })
     }
 
@@ -93,13 +105,45 @@ impl TargetState {
         let Position { last_push, unsent, removed } = position;
         self.max_removed = self.max_removed.max(removed.required_limit());
         let tracker = last_push.and_then(|push| self.replay(push, engine));
-        for (index, payload) in unsent.into_iter().enumerate() {
-            for (part, reason) in self.spool.push(payload, Part { generation: 0, index }) {
-                self.handle_lost_payload(part, reason);
-            }
-        }
+        self.queue_inherited(unsent);
         self.removed_series = removed;
         tracker
+    }
+
+    fn queue_inherited(&mut self, payloads: Vec<Payload>) {
+        for (index, payload) in payloads.into_iter().enumerate() {
+            let part = Part { generation: INHERITED_GENERATION, index };
+            for (_, reason) in self.spool.push(payload, part) {
+                self.count_drop(reason);
+            }
+        }
+    }
+
+    /// Whether `entry` is a delta that an earlier pusher has left, in the ledger or a spool file.
+    pub(super) fn is_inherited(&self, entry: &Entry) -> bool {
+        self.handover.is_some()
+            && entry.part.is_none_or(|part| part.generation == INHERITED_GENERATION)
+    }
+
+    /// Keeps a refused inherited payload for the next push. One that is invalid gets only a second
+    /// attempt, as any delta does.
+    pub(super) fn set_aside(&mut self, entry: &Entry, is_invalid: bool) {
+        self.count_drop(DropReason::Refused);
+        if let Some(handover) = self.handover.as_mut().filter(|it| !(is_invalid && it.has_requeued))
+        {
+            handover.set_aside.push(Payload::clone(&entry.payload));
+        }
+    }
+
+    /// Queues the payloads that were set aside, unless they could displace those of a push.
+    pub(super) fn requeue_set_aside(&mut self) {
+        if let Some(handover) = self.handover.as_mut().filter(|it| !it.set_aside.is_empty())
+            && !self.spool.has_entries_from_this_process()
+        {
+            handover.has_requeued = true;
+            let payloads = std::mem::take(&mut handover.set_aside);
+            self.queue_inherited(payloads);
+        }
     }
 
     /// Puts the sums and the protocol in the state that they would have after delivering `push`.
@@ -173,7 +217,8 @@ impl TargetState {
         // A payload that is still queued counts as delivered, because the next pusher sends it.
         handover.settle(self.prepared_payload_count);
         let unsent = unsent.iter().filter(|entry| entry.part.is_some());
-        let unsent = unsent.map(|entry| (*entry.payload).clone()).collect();
+        let unsent = unsent.map(|entry| (*entry.payload).clone());
+        let unsent = handover.set_aside.into_iter().chain(unsent).collect();
         if handover.may_repeat_removed {
             self.removed_series = RemovedSeries::default();
         }

@@ -10,7 +10,7 @@ use crate::sender::Attempt;
 use crate::transport::Response;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use tachometer_engine::diagnostics::{Level, log_message};
-use tachometer_net::delivery::{Content, Outcome};
+use tachometer_net::delivery::{Content, Outcome, Reason};
 use tachometer_support::input::text::truncate;
 
 impl TargetState {
@@ -28,11 +28,14 @@ impl TargetState {
                 self.apply_outcome(outcome)
             }
         };
-        if let Outcome::Overtaken { .. } = outcome {
-            self.spool.overtake_first();
-        } else if self.spool.restore_order() && matches!(outcome, Outcome::Delivered) {
-            self.reporter.report_overtaken();
-            self.drop_first();
+        let overtaken_count = self.spool.restore_order();
+        match outcome {
+            Outcome::Overtaken { count, .. } => self.spool.overtake(count),
+            Outcome::Delivered if overtaken_count > 0 => {
+                self.reporter.report_overtaken();
+                (0..overtaken_count).for_each(|_| self.drop_first(Reason::ServerError));
+            }
+            _ => {}
         }
         self.prepare_deferred();
         outcome
@@ -43,7 +46,8 @@ impl TargetState {
         // A delta includes the one before it, and a target that keeps only the latest payload
         // replaces the one that fails. Neither gains anything if a payload gives way.
         let is_in_line = !self.target.protocol.waits() && !self.target.settings.keeps_only_latest;
-        let outcome = self.patience.review(outcome, is_in_line && self.spool.len() > 1);
+        let waiting = if is_in_line { self.spool.len().saturating_sub(1) } else { 0 };
+        let outcome = self.patience.review(outcome, waiting);
         self.reporter.report(&outcome, 1);
         match outcome {
             Outcome::Delivered => {
@@ -54,15 +58,28 @@ impl TargetState {
                     self.queued_removals.pop_front();
                 }
             }
-            Outcome::Dropped { .. } => self.drop_first(),
+            Outcome::Dropped { reason, .. } => self.drop_first(reason),
             Outcome::Failed { .. } | Outcome::Overtaken { .. } | Outcome::Resend { .. } => {}
         }
         outcome
     }
 
-    fn drop_first(&mut self) {
-        let part = self.spool.pop().and_then(|entry| entry.part);
-        self.handle_lost_payload(part, DropReason::Refused);
+    /// Removes the first payload, which the target has refused for `reason`.
+    fn drop_first(&mut self, reason: Reason) {
+        let Some(entry) = self.spool.pop() else { return };
+        let is_invalid = reason == Reason::Invalid;
+        if self.is_inherited(&entry) {
+            return self.set_aside(&entry, is_invalid);
+        }
+        // The next delta would include this one. If its content is what the target refuses, every
+        // later delta would be refused too.
+        if let Some(part) = entry.part.filter(|_| is_invalid && self.target.protocol.waits())
+            && !self.second_chance.grant(part.generation)
+        {
+            self.count_drop(DropReason::Refused);
+            return self.tell_protocol(|protocol| protocol.acknowledged(part, &[]));
+        }
+        self.handle_lost_payload(entry.part, DropReason::Refused);
     }
 
     /// Lets the protocol interpret `response`, and applies its verdict.
@@ -74,7 +91,7 @@ impl TargetState {
         // remote write version, and then reject the replacement's native histograms with a 5xx.
         let max_replacements = if response.status < 500 { 1 } else { 2 };
         let can_replace = entry.replacements < max_replacements;
-        let part = entry.part;
+        let part = entry.part.filter(|_| !self.is_inherited(entry));
 
         let protocol = &mut self.target.protocol;
         // If the protocol returns no verdict, the payload is retried.

@@ -9,7 +9,7 @@ use tachometer::{
     Counter, Engine, ManualClock, Pusher, Registry, StatsdEncoder, Target, Temporality,
 };
 use test_support::http::tools;
-use test_support::loopback::{NEVER, WAIT_TIMEOUT, free_address};
+use test_support::loopback::{NEVER, WAIT_TIMEOUT, free_address, wait_until};
 use test_support::manual_engine;
 use test_support::push::fake::{FakeServer, send_text};
 
@@ -179,6 +179,64 @@ fn a_final_push_that_was_refused_is_part_of_the_next() {
     // The second request was refused.
     assert_eq!(increases(&server, "jobs_total"), [1, 10, 110]);
     assert_eq!(increases(&server, "sent_total"), [1, 10, 10, 100]);
+}
+
+/// Starts a server that responds with `statuses` in turn, and then accepts everything.
+fn scripted_server(address: &str, statuses: &'static [u16]) -> FakeServer {
+    FakeServer::with_handler(address, move |number, stream| {
+        let status = statuses.get(number).unwrap_or(&200);
+        send_text(stream, &format!("HTTP/1.1 {status} X\r\n\r\n"));
+    })
+}
+
+#[test]
+fn a_refused_delta_is_given_up_only_if_it_is_invalid_twice() {
+    let cases: [(&[u16], [u64; 4]); 3] = [
+        (&[400], [1, 11, 100, 1_000]),
+        (&[400, 413], [1, 11, 100, 1_000]),
+        (&[404, 404, 400], [1, 11, 111, 1_111]),
+    ];
+    for (statuses, expected) in cases {
+        let (registry, jobs, _) = setup();
+        let (engine, server) = (manual_engine(&registry), scripted_server("127.0.0.1:0", statuses));
+        // The second pusher must not bring back what the first has given up.
+        for steps in [[1, 10], [100, 1_000]] {
+            let pusher = start(&engine, statsd(server.url()));
+            jobs.add(steps[0]);
+            pusher.flush();
+            jobs.add(steps[1]);
+            pusher.stop();
+        }
+        assert_eq!(increases(&server, "jobs_total"), expected, "{statuses:?}");
+    }
+}
+
+#[test]
+fn a_refused_payload_of_an_earlier_pusher_is_sent_again() {
+    let cases: [(&[u16], &[u64]); 4] = [
+        (&[400], &[1, 1, 10, 100, 1_000]),
+        (&[400, 400], &[1, 1, 10, 100, 1_000]),
+        (&[404, 404, 404], &[1, 1, 10, 1, 110, 1_000]),
+        (&[404; 5], &[1, 1, 10, 1, 110, 1, 1_110]),
+    ];
+    for (statuses, expected) in cases {
+        let (registry, jobs, _) = setup();
+        let (engine, address) = (manual_engine(&registry), free_address().to_string());
+        let start = || start(&engine, statsd(format!("http://{address}")));
+        jobs.add(1);
+        assert!(!start().stop().is_complete());
+
+        let server = scripted_server(&address, statuses);
+        let pusher = start();
+        wait_until("the refusal", || pusher.status()[0].dropped == 1);
+        jobs.add(10);
+        pusher.flush();
+        jobs.add(100);
+        pusher.stop();
+        jobs.add(1_000);
+        start().stop();
+        assert_eq!(increases(&server, "jobs_total"), expected, "{statuses:?}");
+    }
 }
 
 #[test]

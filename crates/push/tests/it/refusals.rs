@@ -65,6 +65,21 @@ fn a_payload_that_breaks_the_server_is_dropped_once_the_next_is_accepted() {
 }
 
 #[test]
+fn several_payloads_in_a_row_that_break_the_server_give_way() {
+    for last in [3, 9] {
+        let server = server(move |value| if (2..=last).contains(&value) { 500 } else { 200 });
+        let node = Node::new();
+        let pusher = start(&node, text_target(server.url()));
+        for _ in 1..=last + 2 {
+            node.step(&pusher);
+        }
+        wait_until("the other payloads", || pusher.status()[0].sent == 3);
+        assert!(server.values("n_total").ends_with(&[last + 1, last + 2]));
+        assert_eq!((pusher.status()[0].waiting, pusher.status()[0].dropped), (0, last - 1));
+    }
+}
+
+#[test]
 fn a_declined_payload_does_not_keep_the_final_one_back() {
     for status in [429, 500] {
         let (node, server) =

@@ -190,7 +190,7 @@ impl Evaluator {
         }
     }
 
-    /// Queues the firing alerts that a handler has missed, unless an evaluation is in progress.
+    /// Queues the reports that a handler has missed, unless an evaluation is in progress.
     pub fn retry_notifications(&self) {
         if let Some(rules) = self.rules.try_lock() {
             self.observers.iter().for_each(|observer| observer.retry_now(&rules));

@@ -4,13 +4,14 @@
 
 use super::node::{Node, node, recording_callback};
 use serde_json::Value;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU16, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, Weak};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tachometer::notify::{Alertmanager, Notifier, Webhook};
+use tachometer::rules::RuleObserver as _;
 use tachometer::{Engine, ManualClock, Registry};
 use tachometer_engine::runtime::EngineExt as _;
-use test_support::loopback::{WAIT_TIMEOUT, wait_until};
+use test_support::loopback::{WAIT_TIMEOUT, refusing_address, wait_until};
 use test_support::push::fake::{FakeServer, send_text};
 
 const SHORT: Duration = Duration::from_millis(10);
@@ -100,6 +101,105 @@ fn a_refused_alert_is_not_sent_again_once_it_has_resolved() {
         settle(&mut node, &notifier, seconds, &[]);
     }
     assert_eq!(hook.server.requests().len(), 2, "the alert and its resolution");
+}
+
+/// Starts a webhook whose receiver responds with the returned status, which is 200 at first.
+fn switchable_webhook(node: &Node) -> (Receiver, Arc<AtomicU16>, Notifier) {
+    let status = Arc::new(AtomicU16::new(200));
+    let current = status.clone();
+    let hook = Receiver::start(move |_| current.load(Ordering::SeqCst));
+    let notifier = node.notifier().handler("hook", Webhook::new(hook.server.url()));
+    (hook, status, notifier.start().unwrap())
+}
+
+/// Returns the status of the first alert in each request from number `first` on.
+fn alert_statuses(hook: &Receiver, first: usize) -> Vec<String> {
+    let status_in = |body: &str| {
+        let body: Value = serde_json::from_str(body).unwrap();
+        body["alerts"][0]["status"].as_str().unwrap().to_owned()
+    };
+    hook.server.requests()[first..].iter().map(|request| status_in(&request.body)).collect()
+}
+
+#[test]
+fn a_refused_resolution_is_sent_again_until_it_is_accepted_or_an_hour_old() {
+    for (outage_seconds, expected) in [(30, &["resolved"][..]), (3_600, &[])] {
+        let mut node = node();
+        let (hook, status, notifier) = switchable_webhook(&node);
+        settle(&mut node, &notifier, 1, &["a"]);
+        status.store(404, Ordering::SeqCst);
+        for seconds in [1, 29, 1] {
+            settle(&mut node, &notifier, seconds, &[]);
+        }
+        assert_eq!(alert_statuses(&hook, 0), ["firing", "resolved", "resolved"]);
+        status.store(200, Ordering::SeqCst);
+        for seconds in [outage_seconds, 30, 30] {
+            settle(&mut node, &notifier, seconds, &[]);
+        }
+        assert_eq!(alert_statuses(&hook, 3), expected);
+    }
+}
+
+#[test]
+fn a_refused_resolution_never_closes_a_later_incident() {
+    for (later, expected) in [(&["a"][..], "firing"), (&[], "resolved")] {
+        let mut node = node();
+        let (hook, status, notifier) = switchable_webhook(&node);
+        settle(&mut node, &notifier, 1, &["a"]);
+        status.store(404, Ordering::SeqCst);
+        for firing in [&[][..], &["a"], later] {
+            settle(&mut node, &notifier, 1, firing);
+        }
+        let refused_count = hook.server.requests().len();
+        status.store(200, Ordering::SeqCst);
+        for _ in 0..3 {
+            settle(&mut node, &notifier, 30, later);
+        }
+        assert_eq!(alert_statuses(&hook, refused_count), [expected]);
+    }
+}
+
+#[test]
+fn a_refused_page_is_repeated_at_exit_behind_other_messages() {
+    let rules = "groups: [{name: a, rules: [{alert: A, expr: 'leader{group=\"a\"} == 0'}]}, \
+                 {name: b, rules: [{alert: B, expr: 'leader{group=\"b\"} == 0'}]}]";
+    let mut node = super::node::node_with(rules, Default::default());
+    let (hook, status, notifier) = switchable_webhook(&node);
+    status.store(404, Ordering::SeqCst);
+    settle(&mut node, &notifier, 1, &["a"]);
+    status.store(503, Ordering::SeqCst);
+    node.step(&notifier, &["a", "b"]);
+    // The second call finds the repeat in the queue.
+    notifier.retry_now(&node.rules);
+    notifier.retry_now(&node.rules);
+    status.store(200, Ordering::SeqCst);
+    notifier.shutdown(WAIT_TIMEOUT);
+    assert_eq!(hook.accepted(), ["b", "a"]);
+}
+
+#[test]
+fn a_receiver_that_refuses_connections_does_not_delay_the_exit() {
+    let (mut node, timeout) = (node(), Duration::from_secs(10));
+    let webhook = Webhook::new(format!("http://{}", refusing_address())).retry(timeout, timeout);
+    let notifier = node.notifier().handler("hook", webhook).start().unwrap();
+    node.step(&notifier, &["a"]);
+    let started = Instant::now();
+    assert!(!notifier.shutdown(timeout).is_complete());
+    assert!(started.elapsed() < timeout / 2, "{:?}", started.elapsed());
+}
+
+#[test]
+fn several_alerts_that_break_the_server_do_not_hold_back_the_others() {
+    let alertmanager =
+        Receiver::start(|groups| if groups.concat().contains("bad") { 500 } else { 200 });
+    let mut node = node();
+    let url = format!("http://{}", alertmanager.server.address);
+    let notifier = node.notifier().handler("am", Alertmanager::new([url]).retry(SHORT, SHORT));
+    let notifier = notifier.start().unwrap();
+    node.step(&notifier, &["bad1", "bad2", "bad3", "c", "d"]);
+    wait_until("the other alerts", || notifier.status()[0].waiting == 0);
+    assert_eq!(alertmanager.accepted(), ["c", "d"]);
+    assert_eq!(notifier.status()[0].dropped, 3);
 }
 
 #[test]
