@@ -4,7 +4,7 @@
 
 use std::borrow::Cow;
 
-use anyhow::{Context as _, anyhow, bail};
+use anyhow::{Context as _, bail, ensure};
 use flate2::read::MultiGzDecoder;
 use tachometer_source::steps::{Details, parse_in_detail};
 use tachometer_source::{PageFormat, Samples, SourceError};
@@ -64,13 +64,19 @@ fn parse_any_format(bytes: &[u8]) -> anyhow::Result<Scrape> {
     let format = if ends_with_eof(trimmed) { PageFormat::OpenMetrics } else { PageFormat::Text };
 
     if start.starts_with(['{', '[']) {
+        let error = match parse_as(PageFormat::Json, &text) {
+            Ok(scrape) => return Ok(scrape),
+            Err(error) => error,
+        };
         // A line of text also begins with a brace, if the name of its metric is quoted.
-        return parse_as(PageFormat::Json, &text)
-            .or_else(|error| parse_as(format, &text).map_err(|_| error))
-            .map_err(|error| {
-                let start = excerpt(&start, EXCERPT_CHARS);
-                anyhow!("it is not a scrape, but begins with {start} ({error}); {ADVICE}")
-            });
+        match parse_as(format, &text) {
+            Ok(scrape) => return Ok(scrape),
+            Err(error) => size::check_parser_error(&error)?,
+        }
+        size::check_json(&text)?;
+        ensure!(!starts_like_snapshot(&start), "its JSON snapshot cannot be read: {error}");
+        let start = excerpt(&start, EXCERPT_CHARS);
+        bail!("it is not a scrape, but begins with {start} ({error}); {ADVICE}");
     }
     let error = match parse_as(format, &text) {
         Ok(scrape) if format == PageFormat::Text => {
@@ -115,4 +121,9 @@ fn decompress(bytes: &[u8]) -> anyhow::Result<Cow<'_, [u8]>> {
 fn starts_like_protobuf(bytes: &[u8]) -> bool {
     let last_of_length = bytes.iter().position(|byte| byte & 0x80 == 0);
     last_of_length.is_some_and(|index| bytes.get(index + 1) == Some(&NAME_TAG))
+}
+
+/// Whether `start` has the field that marks a snapshot in tachometer's JSON.
+fn starts_like_snapshot(start: &str) -> bool {
+    String::from_iter(start.split_whitespace()).contains(r#""format":"tachometer""#)
 }

@@ -1,6 +1,7 @@
 //! Refuses a scrape that is too large to compare, which may well be valid.
 
 use anyhow::ensure;
+use tachometer::limits::MAX_JSON_BYTES;
 use tachometer_source::limits::SOURCE_SERIES_BYTES;
 use tachometer_source::{PollLimits, Samples, SourceError};
 use tachometer_support::input::text::excerpt;
@@ -27,6 +28,17 @@ pub(super) fn check_text(text: &[u8]) -> anyhow::Result<()> {
             format_integer(limit as u64)
         );
     }
+    Ok(())
+}
+
+/// Checks the size of JSON, whose parser has a lower limit than the others.
+pub(super) fn check_json(text: &[u8]) -> anyhow::Result<()> {
+    ensure!(
+        text.len() <= MAX_JSON_BYTES,
+        "it is too large: its JSON has {} bytes, and the limit is {}; scrape it as text",
+        format_integer(text.len() as u64),
+        format_integer(MAX_JSON_BYTES as u64)
+    );
     Ok(())
 }
 

@@ -248,6 +248,16 @@ fn what_is_past_a_limit_is_refused_as_too_large() {
 }
 
 #[test]
+fn a_snapshot_that_cannot_be_read_is_still_called_one() {
+    let error = |text: String| Scrape::parse(text.as_bytes()).unwrap_err().to_string();
+    let start = r#"{"format":"tachometer","version":1,"#;
+    let large = error(format!("{start}{}}}", " ".repeat(tachometer::limits::MAX_JSON_BYTES)));
+    assert!(large.starts_with("it is too large: its JSON has "), "{large}");
+    let cut = error(start.to_owned());
+    assert!(cut.starts_with("its JSON snapshot cannot be read: "), "{cut}");
+}
+
+#[test]
 #[ignore = "slow"]
 fn a_scrape_of_three_million_series_is_compared() {
     let old =
