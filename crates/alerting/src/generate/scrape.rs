@@ -4,7 +4,21 @@ use std::fmt;
 use std::time::Duration;
 use tachometer_query::duration;
 
-/// A Prometheus configuration: targets to scrape and rule files to evaluate.
+/// What a job needs for native histograms. The settings are comments, because they differ between
+/// versions, and Prometheus refuses a setting that it does not know.
+const NATIVE_HISTOGRAMS: &str = "  \
+  # Native histograms give more exact quantiles. A histogram with chosen buckets has one only if
+  # its process sets `native_beside_buckets = true` under [formats]. To scrape them, start
+  # Prometheus 2.40 to 3.7 with --enable-feature=native-histograms. From 3.8 on, set instead:
+  # scrape_native_histograms: true
+  # They replace the _bucket, _sum and _count series. To keep those too, set in Prometheus 3:
+  # always_scrape_classic_histograms: true
+  # or in Prometheus 2, from 2.45 on:
+  # scrape_classic_histograms: true
+";
+
+/// A Prometheus configuration: targets to scrape and rule files to evaluate. Comments in it say what
+/// each version of Prometheus needs to scrape native histograms.
 ///
 /// ```
 /// use tachometer::generate::Scrape;
@@ -113,7 +127,7 @@ impl Scrape {
             "scrape_configs:\n- job_name: {}\n{honor}  static_configs:\n  - targets: [{targets}]\n",
             quoted("job", &self.job)?
         );
-        Ok(yaml)
+        Ok(yaml + NATIVE_HISTOGRAMS)
     }
 }
 

@@ -98,6 +98,18 @@ fn chosen_bounds_get_a_native_histogram_only_on_request() {
     }
 }
 
+/// Returns the scrape settings and the arguments that the manual gives for the installed Prometheus.
+fn native_scraping() -> (&'static str, &'static [&'static str]) {
+    let feature = &["--enable-feature=native-histograms"];
+    match Prometheus::version() {
+        version if version < (2, 45) => ("", feature),
+        (2, _) => (", scrape_classic_histograms: true", feature),
+        (3, ..8) => (", always_scrape_classic_histograms: true", feature),
+        _ => (", always_scrape_classic_histograms: true, scrape_native_histograms: true", &[]),
+    }
+}
+
+/// `./check servers` also runs this with Prometheus 3.
 #[test]
 #[ignore = "needs Prometheus"]
 fn prometheus_has_the_true_p99_of_a_histogram_with_buckets() {
@@ -117,8 +129,10 @@ fn prometheus_has_the_true_p99_of_a_histogram_with_buckets() {
 
     let encoder = ProtobufEncoder::new().native_beside_buckets(true);
     let target = ScrapeTarget::start(encoder, move || snapshot.clone());
-    let feature = "--enable-feature=native-histograms";
-    let prometheus = Prometheus::with_arguments(Some(target.address), &[feature]);
+    let (settings, arguments) = native_scraping();
+    let prometheus = Prometheus::scraping_with_arguments(target.address, settings, arguments);
     prometheus.wait_for("histogram_count(call_seconds)", 1_000.0);
     assert!(error(&prometheus, "histogram_quantile(0.99, call_seconds)") < 0.01);
+    let classic = prometheus.query("call_seconds_bucket{le='0.25'}");
+    assert_eq!(classic, (!settings.is_empty()).then_some(1_000.0));
 }

@@ -53,6 +53,24 @@ impl Prometheus {
         Prometheus::start(target.map(|target| (target, "")), None, arguments)
     }
 
+    /// Like [`Prometheus::scraping_with`], with extra arguments.
+    pub fn scraping_with_arguments(
+        target: SocketAddr,
+        settings: &str,
+        arguments: &[&str],
+    ) -> Prometheus {
+        Prometheus::start(Some((target, settings)), None, arguments)
+    }
+
+    /// Returns the major and minor version of the first `prometheus` in `PATH`.
+    pub fn version() -> (u32, u32) {
+        let output = Command::new("prometheus").arg("--version").output().unwrap();
+        let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        let mut numbers = text.split_once("version ").expect(&text).1.split('.');
+        let mut next = || numbers.next().and_then(|number| number.parse().ok()).expect(&text);
+        (next(), next())
+    }
+
     /// Starts a server. `target` is the address to scrape with its extra scrape settings, and
     /// `rules` is the text of a rule file.
     fn start(
