@@ -54,7 +54,9 @@ mod engine {
     use tachometer::{Counter, Engine, Histogram, Registry, TextEncoder, Unit};
 
     static COMMITS: Counter = Counter::new("commits_total", "Commits.");
-    static INVALID: Counter = Counter::new("refused total", "An invalid name, which is logged.");
+    static INVALID: Counter =
+        Counter::new("refused_total", "Its name lacks its unit, which is logged.")
+            .unit(Unit::Nanoseconds);
     static LATENCY: Histogram =
         Histogram::new("commit_seconds", "Commits.").unit(Unit::Nanoseconds);
     static HAS_LOGGED: AtomicBool = AtomicBool::new(false);

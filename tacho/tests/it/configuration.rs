@@ -90,7 +90,7 @@ fn check_validates_referenced_secrets_and_files() {
     let expected_parts = [
         "tacho.toml is valid",
         "engine: a snapshot every 2s, node=\"n1\"",
-        "recording: 2 significant figures, 1 for raft_*; 1000 series per family; sampled metrics record one event in 16",
+        "recording: 2 significant figures, 1 for raft_*; 50000 series per family; sampled metrics record one event in 16",
         "listener: http://127.0.0.1:9464/internal/metrics; accepts the user ann, whose password is in the file",
         "accepts a token that is in the configuration; from 127.0.0.0/8",
         "push: the last flush takes at most 5s",

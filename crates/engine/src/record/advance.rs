@@ -183,7 +183,7 @@ impl Source {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Engine, FamilyOf, ManualClock, Registry};
+    use crate::{Counter, Engine, FamilyOf, ManualClock, Registry};
     use std::sync::Barrier;
     use std::time::Duration;
 

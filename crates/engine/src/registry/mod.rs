@@ -99,7 +99,7 @@ use tachometer_model::labels::Labels;
 /// return its handle. [`Registry::metric`] can also set a unit, labels and other options.
 /// Registering locks and allocates, so keep the handle. Registering the same definition with the
 /// same labels again returns the same series, except that a callback gauge is refused. Giving a name
-/// a second definition, even by another help text, is an error. Dropping a handle does not remove
+/// a second definition is an error, unless only the help text differs. Dropping a handle does not remove
 /// its series, unless it is from [`FamilyOf::member`](crate::FamilyOf::member) or its family lets series
 /// expire.
 ///

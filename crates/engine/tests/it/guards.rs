@@ -152,7 +152,7 @@ fn a_stopwatch_says_if_too_many_removals_may_have_cost_its_time() {
 }
 
 #[test]
-fn a_full_family_of_gauges_says_that_additions_can_be_split() {
+fn a_full_family_of_gauges_says_that_it_drops_updates() {
     let stderr = isolated_stderr(|| {
         let fixture = Fixture::new();
         let open: FamilyOf<IntGauge, u32> = fixture.expiring("open").limit(1).family_of().unwrap();
@@ -160,7 +160,7 @@ fn a_full_family_of_gauges_says_that_additions_can_be_split() {
         fixture.engine.refresh();
     });
     let Some(stderr) = stderr else { return };
-    assert!(stderr.contains("; a gauge can stay negative"), "{stderr}");
+    assert!(stderr.contains("are dropped from open:"), "{stderr}");
 }
 
 #[test]

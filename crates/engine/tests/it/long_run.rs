@@ -197,8 +197,10 @@ fn a_non_zero_up_down_counter_does_not_expire() {
     }
     assert_eq!(engine.refresh().up_down_counter("connections_open").unwrap(), 0);
     assert!(expire_idle().is_empty());
-    // Unlike expiry, `forget` removes a series whose value is not zero.
+    // `forget` waits for zero too.
     open.at(["b"]).add(3);
     open.forget("peer", "b");
+    assert_eq!(expire_idle().up_down_counter("connections_open").unwrap(), 3);
+    open.at(["b"]).add(-3);
     assert!(expire_idle().is_empty());
 }

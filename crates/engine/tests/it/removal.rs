@@ -453,7 +453,8 @@ fn forget_finds_the_series_of_each_of_many_peers() {
         sent.forget("ok", "false");
         (0..5).for_each(|_| drop(engine.refresh()));
         let now = engine.refresh();
-        let mut peers = Vec::from_iter(now.series().filter_map(|series| series.label("peer")));
+        let mut peers =
+            Vec::from_iter(now.series().map(|series| series.label("peer").unwrap().to_owned()));
         peers.sort_unstable();
         assert_eq!(peers, ["1", "2", "3", "4", "5", "6", "8", "9"]);
     });

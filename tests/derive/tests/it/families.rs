@@ -193,13 +193,13 @@ fn series_with_displayed_values_overflow_and_can_be_removed() {
     for peer in 1..=5 {
         sent.at(vote(peer)).inc();
     }
-    assert_has(&engine, &[r#"sent_total{overflow="true"} 2"#]);
+    assert_has(&engine, &[r#"sent_total{overflow="true",type="request_vote"} 2"#]);
 
     assert_eq!([sent.remove(vote(1)), sent.remove(vote(1))], [true, false]);
     sent.handle(vote(2)).unregister();
     sent.forget("peer", "n3");
     (0..5).for_each(|_| drop(engine.refresh()));
-    assert_eq!(samples(&engine), [r#"sent_total{overflow="true"} 2"#]);
+    assert_eq!(samples(&engine), [r#"sent_total{overflow="true",type="request_vote"} 2"#]);
     sent.at(vote(2)).add(7);
     assert_has(&engine, &[r#"sent_total{peer="n2",type="request_vote"} 7"#]);
 }
