@@ -4,7 +4,7 @@
 use crate::budget::cpu;
 use crate::degraded::{Condition, Conditions, Part};
 use crate::logging::{Level, log_message};
-use crate::{Kind, Registry, Snapshot, Value};
+use crate::{Registry, Snapshot, Value};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -210,12 +210,10 @@ impl FullFamilies {
         }
 
         let last_counts = std::mem::take(&mut self.counts);
-        let mut has_summary = false;
         for (definition, series) in snapshot.columns().layout.series() {
             if series.labels.get("overflow") != Some("true") {
                 continue;
             }
-            has_summary |= definition.kind == Kind::Summary || series.is_summary_sum();
             let count = match snapshot.value(definition, series) {
                 Value::Counter(count) => count,
                 Value::Histogram(histogram) => histogram.count(),
@@ -233,12 +231,10 @@ impl FullFamilies {
             // Search again, because updates through a handle to an overflow series do not increment
             // the process-wide counter.
             self.pending_searches = self.pending_searches.max(1);
-            // The advice must suit each of the families, and summaries refuse `expire_after`.
-            let expiry = if has_summary { "" } else { ", or set `expire_after`" };
             let description = format!(
                 "new label values are merged into the series overflow=\"true\" of {names}: the \
                  family or the process has reached its limit of series, or a value is too long; \
-                 raise the `family_limit` setting or the family's own `limit`{expiry}"
+                 raise the `family_limit` setting or the family's own `limit`, or set `expire_after`"
             );
             self.condition.occurred(Level::Warn, description);
         }

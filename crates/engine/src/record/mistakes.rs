@@ -91,6 +91,10 @@ pub(super) const fn check_keys(mut names: &[&str], count: Option<usize>, kind: K
             !(contains(&["overflow"], name) || is_histogram && contains(&["le"], name)),
             "the label `overflow` is reserved, and so is `le` in a histogram; write another name"
         );
+        assert!(
+            !(matches!(kind, Kind::Summary) && contains(&["quantile"], name)),
+            "the label `quantile` is reserved in a summary; write another name"
+        );
         assert!(!contains(rest, name), "a label occurs twice; write another name");
         names = rest;
     }

@@ -172,7 +172,7 @@ fn a_full_family_degrades_only_its_own_engine() {
 }
 
 #[test]
-fn a_full_summary_is_advised_only_settings_that_it_has() {
+fn a_full_family_of_summaries_is_reported() {
     #[derive(Metrics)]
     struct Store {
         /// Rows.
@@ -188,7 +188,6 @@ fn a_full_summary_is_advised_only_settings_that_it_has() {
         engine.refresh();
         let [problem] = &problems(&engine)[..] else { panic!("one problem") };
         assert!(problem.contains("overflow=\"true\" of rows"), "{problem}");
-        assert!(problem.ends_with("or the family's own `limit`"), "{problem}");
     });
 }
 

@@ -3,16 +3,20 @@
 use super::series::{Declaration, FloatHandle, FloatSeries};
 use crate::record::handle::RawHandle;
 use crate::record::methods::prelude::*;
+use crate::record::mistakes::{check_buckets, check_metric};
 use crate::record::timer::TimerTarget;
 use crate::registry::SlotGuard;
-use crate::{Error, FloatCounter, Kind};
+use crate::{Buckets, Error, FloatCounter, Kind};
 
 /// Defines what each handle that wraps a [`FloatHandle`] has beside the methods of its kind.
 macro_rules! float_handle {
     (is_whole: $is_whole:literal) => {
         /// Creates a handle for use in a `static`, with the given inclusive upper bounds; see
         /// [`Counter::new`](crate::Counter::new).
+        #[track_caller]
         pub const fn new(name: &'static str, help: &'static str, bounds: &'static [f64]) -> Self {
+            check_metric(name, help);
+            check_buckets(Buckets::Fixed(bounds));
             Self(FloatHandle::declared(Declaration { name, help, bounds, is_whole: $is_whole }))
         }
 
@@ -20,8 +24,8 @@ macro_rules! float_handle {
         /// first use.
         ///
         /// # Errors
-        /// Returns an error if the name or the bounds are invalid, or the name is already
-        /// registered with a different definition.
+        /// Returns an error if there are too many bounds, or the name is already registered with a
+        /// different definition.
         #[inline]
         pub fn register(&self) -> Result<(), Error> {
             self.0.register()
