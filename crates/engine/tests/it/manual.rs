@@ -211,7 +211,7 @@ fn numbers_are_written_in_their_exported_unit() {
     seconds("least_seconds").up_down_counter().unwrap().add(i64::MIN);
     seconds("lag_seconds").gauge().unwrap().set(2_500_000_000.0);
     let wait = seconds("wait_seconds").histogram().unwrap();
-    [0, 1, 999_999, 1_000_000, 7_000_000_000, 20_000_000_000]
+    [0, 1, 999_999, 1_000_000, 7_000_000_000_u64, 20_000_000_000]
         .iter()
         .for_each(|&ns| wait.record(ns));
     let sizes = registry.metric("size_bytes", "In bytes.").unit(Unit::Bytes).histogram().unwrap();

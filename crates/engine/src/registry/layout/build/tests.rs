@@ -4,6 +4,7 @@ use super::*;
 use crate::external::{ExternalValue, Origin, SeriesKey, Table};
 use crate::registry::scan::CHUNK_LEN;
 use crate::{Kind, Registry, Unit};
+use tachometer_model::Definition;
 use tachometer_model::definition::DefinitionExt as _;
 
 const SERIES: usize = 3 * CHUNK_LEN;
