@@ -24,7 +24,7 @@ pub use crate::record::outlet::{CounterOutlet, HistogramOutlet};
 pub use crate::record::stages::list_if_slow;
 pub use crate::record::timing::nanoseconds_of;
 pub use crate::registry::amendments::{Amendments, add_amending_collector};
-pub use crate::registry::attached::{attached, attached_to_root};
+pub use crate::registry::attached::{attached, attached_to_root, loosely_attached};
 pub use crate::registry::carried::{Carried, carried, carrying};
 pub use crate::registry::collectors::{
     add_named_collector, add_weak_collector, keep_while_running, when_running,

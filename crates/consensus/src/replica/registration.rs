@@ -7,7 +7,7 @@ use crate::timeline::Timeline;
 use std::any::Any;
 use std::sync::Arc;
 use tachometer_engine::adapter::{
-    Amendments, add_amending_collector, add_weak_collector, attached, carried,
+    Amendments, add_amending_collector, add_weak_collector, carried, loosely_attached,
 };
 use tachometer_engine::{Collector, Error, Registry, WeakRegistry};
 
@@ -52,7 +52,7 @@ impl Registration {
     /// gauges. A replica in `Groups` gets a `T` of its own.
     pub fn common<T: Any + Default + Send + Sync>(&self) -> Arc<T> {
         match self.registry() {
-            Some(registry) if !self.is_row() => attached(&registry, "", T::default),
+            Some(registry) if !self.is_row() => loosely_attached(&registry),
             _ => Arc::default(),
         }
     }

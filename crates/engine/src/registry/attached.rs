@@ -2,7 +2,7 @@
 //! a second time can then find the state from its first registration.
 
 use super::Registry;
-use super::contents::AttachedValues;
+use super::contents::{AttachedValues, LOOSE_KEY};
 use std::any::{Any, TypeId};
 use std::sync::Arc;
 
@@ -24,6 +24,9 @@ pub fn attached_to_root<T: Any + Default + Send + Sync>(registry: &Registry) -> 
 /// The registry owns the value until everything in the scope is unregistered. To avoid a reference
 /// cycle, the value may hold only a [weak reference](Registry::downgrade) to the registry.
 ///
+/// The caller may skip what its first registration did. So while this scope lives, unregistering
+/// another scope with the same labels removes nothing that has exactly these labels.
+///
 /// `make` runs without a lock. If two threads race, both get the value that was stored first, and
 /// the other value is dropped.
 pub fn attached<T: Any + Send + Sync>(
@@ -34,6 +37,12 @@ pub fn attached<T: Any + Send + Sync>(
     let key = (TypeId::of::<T>(), key.to_owned());
     let value = find_or_attach(registry, key, Box::new(|| Arc::new(make())));
     value.downcast().expect("the key includes the type")
+}
+
+/// Like [`attached`], for a caller that registers all of its series and collectors each time. It
+/// keeps nothing from being unregistered, and the value stays while anything has these labels.
+pub fn loosely_attached<T: Any + Default + Send + Sync>(registry: &Registry) -> Arc<T> {
+    attached(&registry.with_scope(registry.scope.clone()), LOOSE_KEY, T::default)
 }
 
 type Value = Arc<dyn Any + Send + Sync>;
@@ -47,7 +56,9 @@ fn find_or_attach(
     let search =
         |attached: &AttachedValues| attached.binary_search_by(|(existing, _)| existing.cmp(&key));
     let existing = registry.inner.with_tables(|tables| {
-        let attached = &registry.contents(&mut tables.scopes).attached;
+        let contents = registry.contents(&mut tables.scopes);
+        contents.owners.claim_attached(registry.owner.as_ref());
+        let attached = &contents.attached;
         search(attached).ok().map(|index| attached[index].1.clone())
     });
     existing.unwrap_or_else(|| {

@@ -59,6 +59,9 @@ impl Registry {
             tables.evict(&definition.name, SeriesLabels::new(&self.scope, own_labels));
         }
         if let Some(existing) = tables.find(definition, &self.scope, &labels)? {
+            for registration in existing.owners() {
+                tables.scopes.claim(self.owner.as_ref(), registration);
+            }
             return Ok(existing);
         }
 
@@ -68,6 +71,7 @@ impl Registry {
         let contents = self.contents(&mut tables.scopes);
         let guard = SlotGuard::owning(definition, allocation, &contents.scope, &labels);
         contents.add(guard.registration());
+        contents.owners.claim(self.owner.as_ref(), guard.registration());
         tables.insert(guard.registration());
         Ok(guard)
     }
@@ -134,7 +138,11 @@ impl Registry {
                         labels.to_labels()
                     ),
                 }),
-                (_, ValueSource::Process(_) | ValueSource::One) => Ok(()),
+                (_, ValueSource::Process(_) | ValueSource::One) => {
+                    let registration = series.registration.clone();
+                    tables.scopes.claim(self.owner.as_ref(), &registration);
+                    Ok(())
+                }
                 _ => Err(Error::Conflict {
                     existing: format!("{definition}, registered by the application"),
                     refused: definition.to_string(),
@@ -150,6 +158,7 @@ impl Registry {
             own_labels,
         );
         contents.add(&registration);
+        contents.owners.claim(self.owner.as_ref(), &registration);
         tables.insert(&registration);
         Ok(())
     }

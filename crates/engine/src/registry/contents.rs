@@ -2,6 +2,7 @@
 //! series does not scan other scopes.
 
 use super::dynamic::DynamicFamily;
+use super::owners::{self, Owner, Owners};
 use super::registration::Registration;
 use super::scope::Scope;
 use super::sorted_list::{Keyed, SortedList};
@@ -17,6 +18,9 @@ use tachometer_support::sorted_map::SortedMap;
 /// `((type, key), value)`, and the entries are sorted by type and key.
 pub(super) type AttachedValues = Vec<((TypeId, String), Arc<dyn Any + Send + Sync>)>;
 
+/// The key of the [loosely attached](super::attached::loosely_attached) values.
+pub(super) const LOOSE_KEY: &str = "(loose)";
+
 /// The current registrations of a scope.
 #[derive(Debug)]
 pub(super) struct ScopeContents {
@@ -29,9 +33,53 @@ pub(super) struct ScopeContents {
     /// Keys in the registry's list of collectors.
     pub(super) collectors: SortedMap<u64, ()>,
     pub(super) attached: AttachedValues,
+    pub(super) owners: Owners,
 }
 
 impl ScopeContents {
+    fn new(scope: Arc<Scope>) -> ScopeContents {
+        let (registrations, families, collectors, attached, owners) = Default::default();
+        ScopeContents { scope, registrations, families, collectors, attached, owners }
+    }
+
+    fn is_empty(&self) -> bool {
+        self.registrations.is_empty() && self.families.is_empty() && self.collectors.is_empty()
+    }
+
+    /// Removes and returns what any of `peers` claims.
+    fn take_claimed(&mut self, peers: &[Arc<Owner>]) -> ScopeContents {
+        let mut claimed = ScopeContents::new(self.scope.clone());
+        // An adapter that finds its attached state relies on the series and the collector of its
+        // first registration, and nothing says which those are.
+        if peers.iter().any(|peer| self.owners.uses_attached(peer)) {
+            return std::mem::replace(self, claimed);
+        }
+        let is_claimed = |registration: &Arc<Registration>| {
+            peers.iter().any(|peer| peer.has_claimed(registration))
+        };
+        let registrations = self.registrations.iter().filter_map(Weak::upgrade);
+        for registration in Vec::from_iter(registrations.filter(is_claimed)) {
+            self.remove(&registration);
+            claimed.add(&registration);
+        }
+        let families = std::mem::take(&mut self.families).into_iter();
+        (claimed.families, self.families) =
+            families.partition(|family| is_claimed(family.registration()));
+        claimed.owners = std::mem::take(&mut self.owners);
+        for id in Vec::from_iter(self.collectors.keys().copied()) {
+            if peers.iter().any(|peer| claimed.owners.has_collector(peer, id)) {
+                self.collectors.remove(&id);
+                claimed.collectors.insert(id, ());
+            }
+        }
+        if !claimed.is_empty() {
+            let attached = std::mem::take(&mut self.attached).into_iter();
+            (claimed.attached, self.attached) =
+                attached.partition(|((_, key), _)| key == LOOSE_KEY);
+        }
+        claimed
+    }
+
     pub(super) fn add(&mut self, registration: &Arc<Registration>) {
         if !self.scope.labels.is_empty() {
             self.registrations.insert(Arc::downgrade(registration));
@@ -78,9 +126,45 @@ impl Scopes {
     ) -> &mut ScopeContents {
         self.by_labels.entry(key_of(labels)).or_insert_with(|| {
             self.label_index.extend(labels.iter().map(|label| (hash_of(label), labels.clone())));
-            let (registrations, families, collectors, attached) = Default::default();
-            ScopeContents { scope: create(), registrations, families, collectors, attached }
+            ScopeContents::new(create())
         })
+    }
+
+    /// Makes `owner` an owner of `registration`, which may have been created through another scope.
+    pub(super) fn claim(&mut self, owner: Option<&Arc<Owner>>, registration: &Arc<Registration>) {
+        if owner.is_some()
+            && let Some(scope) = &registration.scope
+            && let Some(contents) = self.by_labels.get_mut(&key_of(&scope.labels))
+        {
+            contents.owners.claim(owner, registration);
+        }
+    }
+
+    /// Removes and returns what ends when the scope with these `labels` and this `owner` is
+    /// unregistered; see [`owners`]. `labels` must not be empty.
+    pub(super) fn release(
+        &mut self,
+        labels: &Labels,
+        owner: Option<&Arc<Owner>>,
+    ) -> Vec<ScopeContents> {
+        let mut ending = self.remove_within(labels);
+        let Some(owner) = owner.filter(|owner| owner.has_registered()) else { return ending };
+        for contents in &mut ending {
+            contents.owners.assign_collectors(&contents.collectors);
+        }
+        let peers = owners::release(owner, ending.iter_mut().map(|contents| &mut contents.owners));
+        if peers.is_empty() {
+            return ending;
+        }
+        for contents in &mut ending {
+            let claimed = contents.take_claimed(&peers);
+            // Attached values stay too, because they must not be dropped under the lock.
+            if !claimed.is_empty() || !claimed.attached.is_empty() {
+                let scope = claimed.scope.clone();
+                *self.get_or_insert(&scope.labels, || scope.clone()) = claimed;
+            }
+        }
+        ending
     }
 
     /// Returns the families that were registered through `scope`.
@@ -101,9 +185,7 @@ impl Scopes {
     ) -> Option<ScopeContents> {
         let contents = self.by_labels.get_mut(&key_of(labels))?;
         remove(contents);
-        let ScopeContents { registrations, families, collectors, .. } = contents;
-        let is_empty = registrations.is_empty() && families.is_empty() && collectors.is_empty();
-        if is_empty && !labels.is_empty() { self.remove(labels) } else { None }
+        if contents.is_empty() && !labels.is_empty() { self.remove(labels) } else { None }
     }
 
     /// Removes an expired series from its scope. The scope is kept even if it becomes empty.
@@ -123,7 +205,7 @@ impl Scopes {
     }
 
     /// Removes and returns the scopes that have all of `labels`. `labels` must not be empty.
-    pub(super) fn remove_within(&mut self, labels: &Labels) -> Vec<ScopeContents> {
+    fn remove_within(&mut self, labels: &Labels) -> Vec<ScopeContents> {
         let scopes_with = |label: &(String, String)| {
             let hash = hash_of(label);
             let entries = self.label_index.range((hash, Labels::default())..);

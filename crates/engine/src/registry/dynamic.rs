@@ -274,7 +274,8 @@ impl DynamicFamily {
     /// Returns a view of the family's registry that adds its constant labels.
     pub(crate) fn registry_view(&self) -> Option<super::Registry> {
         let (inner, scope) = (self.scope.registry()?, self.constant_labels.clone());
-        Some(super::Registry { inner, scope, gives_way: Default::default(), carried: None })
+        let gives_way = Default::default();
+        Some(super::Registry { inner, scope, owner: None, gives_way, carried: None })
     }
 
     pub(super) fn constant_labels(&self) -> SeriesLabels<'_> {

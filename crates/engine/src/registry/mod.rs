@@ -41,6 +41,7 @@ pub(crate) mod layout;
 mod list;
 mod notes;
 pub(crate) mod omitted;
+mod owners;
 pub(crate) mod registration;
 mod rejected;
 pub(crate) mod resume;
@@ -81,6 +82,7 @@ use contents::{ScopeContents, Scopes};
 use family::MetricFamily;
 use giving_way::GivesWay;
 use once_cell::sync::Lazy;
+use owners::Owner;
 use scope::Scope;
 use std::fmt;
 use std::sync::{Arc, Weak};
@@ -130,6 +132,8 @@ pub struct Registry {
     pub(crate) inner: Arc<RegistryInner>,
     /// The labels that this view adds to every series.
     scope: Labels,
+    /// Tells this scope and its clones from others with the same labels.
+    owner: Option<Arc<Owner>>,
     /// Whether the metrics of this view [give way](giving_way) to others.
     gives_way: GivesWay,
     carried: Option<Arc<dyn carried::Carried>>,
@@ -148,6 +152,7 @@ impl fmt::Debug for Registry {
 pub struct WeakRegistry {
     inner: Weak<RegistryInner>,
     scope: Labels,
+    owner: Option<Weak<Owner>>,
 }
 
 impl WeakRegistry {
@@ -156,6 +161,7 @@ impl WeakRegistry {
         Some(Registry {
             inner: self.inner.upgrade()?,
             scope: self.scope.clone(),
+            owner: self.owner.as_ref().and_then(Weak::upgrade),
             gives_way: GivesWay::Never,
             carried: None,
         })
@@ -178,6 +184,7 @@ impl Registry {
         Registry {
             inner: Arc::new(RegistryInner::default()),
             scope: Labels::default(),
+            owner: None,
             gives_way: GivesWay::Never,
             carried: None,
         }
@@ -194,7 +201,7 @@ impl Registry {
     }
 
     /// Returns a view of the registry whose series get the labels of `self` and `labels`.
-    /// Calling [`Registry::unregister`] on the returned view removes all of its series.
+    /// Calling [`Registry::unregister`] on the returned view removes its series.
     ///
     /// # Errors
     /// Returns an error if a label name is invalid, reserved (such as `le`) or used twice, a value
@@ -207,16 +214,24 @@ impl Registry {
         all.extend(labels.into_iter().map(|(k, v)| (k.as_ref().to_owned(), v.as_ref().to_owned())));
         // Apply the rules for histograms, which reject the label `le`, because histograms may be
         // registered in the scope.
-        Ok(self.with_scope(checked_labels(all, Kind::Histogram)?))
+        let scope = checked_labels(all, Kind::Histogram)?;
+        let owner = if scope.len() == self.scope.len() {
+            self.owner.clone()
+        } else {
+            Some(Owner::new(scope.clone(), self.owner.clone()))
+        };
+        Ok(Registry { owner, ..self.with_scope(scope) })
     }
 
     fn with_scope(&self, scope: Labels) -> Registry {
-        Registry { inner: self.inner.clone(), scope, gives_way: self.gives_way, carried: None }
+        let (inner, gives_way) = (self.inner.clone(), self.gives_way);
+        Registry { inner, scope, owner: None, gives_way, carried: None }
     }
 
     /// Returns a reference to this view that does not keep the registry alive.
     pub fn downgrade(&self) -> WeakRegistry {
-        WeakRegistry { inner: Arc::downgrade(&self.inner), scope: self.scope.clone() }
+        let owner = self.owner.as_ref().map(Arc::downgrade);
+        WeakRegistry { inner: Arc::downgrade(&self.inner), scope: self.scope.clone(), owner }
     }
 
     /// Returns the labels that this view adds to every series.
@@ -242,9 +257,11 @@ impl Registry {
     }
 
     /// Returns the entry of `scopes` that lists what was registered through this view's scope.
-    /// Creates the entry if necessary.
+    /// Creates the entry if necessary. This view owns the collectors that the caller adds to it.
     fn contents<'a>(&self, scopes: &'a mut Scopes) -> &'a mut ScopeContents {
-        scopes.get_or_insert(&self.scope, || self.new_scope())
+        let contents = scopes.get_or_insert(&self.scope, || self.new_scope());
+        contents.owners.enter(self.owner.as_ref(), &contents.collectors);
+        contents
     }
 
     fn new_scope(&self) -> Arc<Scope> {

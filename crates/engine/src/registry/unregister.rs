@@ -43,6 +43,12 @@ impl Registry {
     /// any other view of the registry that has all of this scope's labels: series, families, gauge
     /// callbacks and [collectors](Registry::before_snapshots).
     ///
+    /// A series ends with its last owner. If another call of `scope` has made a scope with the same
+    /// labels, whatever was also registered through that one stays, unless it has been unregistered
+    /// or dropped. A component can therefore be created before the one that it replaces is
+    /// unregistered. Clones of a scope are one owner. A scope through which nothing was ever
+    /// registered removes everything that has its labels, whoever owns it.
+    ///
     /// The series appear with their final values in one more snapshot, and are then removed. Gauge
     /// callbacks are called once more for that snapshot, but collectors are not called again.
     /// If no engine is running, the series are removed at once.
@@ -58,8 +64,8 @@ impl Registry {
     /// If a counter, histogram or summary is removed several times between two snapshots, the next
     /// snapshot shows the combined totals.
     ///
-    /// Registering a series twice returns two handles to one series, so unregistering it affects
-    /// both.
+    /// Registering a series twice returns two handles to one series, so unregistering either handle
+    /// affects both.
     ///
     /// A view without labels cannot be unregistered. On such a view, this method only logs a
     /// warning.
@@ -86,7 +92,7 @@ impl Registry {
             carried.unregister();
         }
         self.inner.unregister_with(|tables, removed| {
-            for contents in tables.scopes.remove_within(&self.scope) {
+            for contents in tables.scopes.release(&self.scope, self.owner.as_ref()) {
                 for dynamic_family in &contents.families {
                     dynamic_family.end(tables, removed);
                 }

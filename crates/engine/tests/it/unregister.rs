@@ -348,3 +348,84 @@ fn a_bundle_can_have_its_own_unregister_method() {
     engine.refresh();
     assert_eq!(engine.refresh().counter("jobs_done_total"), Ok(1));
 }
+
+#[test]
+fn a_series_ends_with_its_last_owner() {
+    for is_old_first in [true, false] {
+        let registry = Registry::new();
+        let engine = manual_engine(&registry);
+        let open = |own_name: &str| {
+            let scope = group(&registry, "a");
+            scope.counter("commits_total", "Commits.").unwrap().inc();
+            scope.counter(own_name, "Of one owner.").unwrap().inc();
+            scope.scope([("disk", "1")]).unwrap().counter("syncs_total", "Syncs.").unwrap().inc();
+            let sent = scope.metric("sent_total", "Sent.").keys(["peer"]);
+            sent.family_of::<Counter, [String; 1]>().unwrap().at(["2"]).inc();
+            scope
+        };
+        let values = || {
+            engine.refresh();
+            let now = engine.refresh();
+            ["commits_total", "syncs_total", "sent_total", "old_total", "new_total"]
+                .map(|name| now.counter(name).ok())
+        };
+        let (old, new) = (open("old_total"), open("new_total"));
+        let (first, last, [of_old, of_new]) =
+            if is_old_first { (old, new, [None, Some(1)]) } else { (new, old, [Some(1), None]) };
+        // A component may unregister both when it is closed and when it is dropped.
+        for _ in 0..2 {
+            first.unregister();
+            assert_eq!(values(), [Some(2), Some(2), Some(2), of_old, of_new]);
+        }
+        last.unregister();
+        assert_eq!(values(), [None; 5]);
+        assert_eq!(registered_names(&registry), [""; 0]);
+    }
+}
+
+#[test]
+fn a_replaced_component_takes_only_its_own_collectors_with_it() {
+    let registry = Registry::new();
+    let (engine, calls) = (manual_engine(&registry), Arc::new(AtomicU64::new(0)));
+    let [old, new] = [1, 10].map(|n| {
+        let (scope, calls) = (group(&registry, "a"), calls.clone());
+        scope.before_snapshots(move || _ = calls.fetch_add(n, Ordering::Relaxed));
+        scope
+    });
+    let refresh_and_sum_calls = || (engine.refresh(), calls.swap(0, Ordering::Relaxed)).1;
+    assert_eq!(refresh_and_sum_calls(), 11);
+    old.unregister();
+    assert_eq!(refresh_and_sum_calls(), 10);
+    new.unregister();
+    assert_eq!((refresh_and_sum_calls(), Arc::strong_count(&calls)), (0, 1));
+}
+
+#[test]
+fn a_dropped_scope_owns_nothing_and_an_unused_scope_spares_nothing() {
+    let registry = Registry::new();
+    let open = || {
+        let scope = group(&registry, "a");
+        scope.counter("commits_total", "Commits.").unwrap().inc();
+        scope
+    };
+    drop(open());
+    open().unregister();
+    assert_eq!(registered_names(&registry), [""; 0]);
+    let _owners = [open(), open()];
+    group(&registry, "a").unregister();
+    assert_eq!(registered_names(&registry), [""; 0]);
+}
+
+#[test]
+fn a_replacement_keeps_what_an_adapter_registered_only_once() {
+    let registry = Registry::new();
+    let [old, new] = [(); 2].map(|()| {
+        let scope = group(&registry, "a");
+        tachometer_engine::adapter::attached(&scope, "", || scope.gauge("level", "Level.").is_ok());
+        scope
+    });
+    old.unregister();
+    assert!(registered_names(&registry).contains(&"level".to_owned()));
+    new.unregister();
+    assert_eq!(registered_names(&registry), [""; 0]);
+}

@@ -13,7 +13,7 @@ use crate::registry::configure::{configured_buckets, configured_float_buckets};
 use crate::registry::family::DynamicFamilyEntry;
 use crate::registry::registration::Flag;
 use crate::registry::scope::Scope;
-use crate::registry::{Registry, SlotGuard, Tables};
+use crate::registry::{Registration, Registry, SlotGuard, Tables};
 use crate::{Buckets, Definition, Error, Kind, Unit};
 use once_cell::race::OnceBox;
 use std::fmt::Debug;
@@ -129,7 +129,9 @@ impl DynamicFamily {
             existing.family.check_same_labels(label_names, options.encodings)?;
             existing.family.add_label_type(options.encodings);
             existing.family.warn_if_options_differ(options);
-            return Ok(existing.family.clone());
+            let existing = existing.family.clone();
+            tables.scopes.claim(registry.owner.as_ref(), existing.registration());
+            return Ok(existing);
         }
 
         // Allocate the slots of the overflow series.
@@ -165,7 +167,13 @@ impl DynamicFamily {
         let dynamic_family = Arc::new(DynamicFamily::new(scope, constant_labels, config, overflow));
         family.dynamic_families.insert(DynamicFamilyEntry::new(dynamic_family.clone()));
         contents.families.push(dynamic_family.clone());
+        contents.owners.claim(registry.owner.as_ref(), dynamic_family.registration());
         Ok(dynamic_family)
+    }
+
+    /// Returns the registration that stands for the family in the claims of its owners.
+    pub(in crate::registry) fn registration(&self) -> &Arc<Registration> {
+        self.overflow.registration()
     }
 
     /// Checks that a later registration of the family has the same label names, and compatible
