@@ -21,7 +21,7 @@ pub(super) struct BundleRules {
     engine: EngineHandle,
     registry: Registry,
     /// The result of [`registered_flags`] before the first call to `files`.
-    initial_flags: Vec<(bool, usize)>,
+    initial_flags: Vec<(String, bool, usize)>,
     /// Maps a bundle's ID to a `Condition`, which reports the bundle's invalid rules in the log and
     /// in the health report. A bundle gets an entry when its rules are first found to be invalid.
     invalid_rule_conditions: BTreeMap<String, Condition>,
@@ -78,7 +78,7 @@ impl BundleRules {
 pub(super) struct BundleWatcher {
     registry: Registry,
     /// The [`registered_flags`] at the last snapshot.
-    flags: Mutex<Vec<(bool, usize)>>,
+    flags: Mutex<Vec<(String, bool, usize)>>,
     /// Receives a message when the last reload in the background has finished.
     reload_finished: Mutex<Option<Receiver<()>>>,
     has_manual_clock: bool,
@@ -164,11 +164,13 @@ impl Reloader {
     }
 }
 
-/// Returns, for each bundle that `registry` has ever had, whether it is still registered and its
+/// Returns, for each bundle that `registry` lists, its prefix, whether it is still registered and its
 /// number of alerts, which rises at the first use of a global struct. The bundles' rules need
 /// reloading only when these change.
-fn registered_flags(registry: &Registry) -> Vec<(bool, usize)> {
-    let flags = |bundle: &Arc<Bundle>| (has_metrics(registry, bundle), bundle.alerts().count());
+fn registered_flags(registry: &Registry) -> Vec<(String, bool, usize)> {
+    let flags = |bundle: &Arc<Bundle>| {
+        (bundle.prefix().to_owned(), has_metrics(registry, bundle), bundle.alerts().count())
+    };
     registry.bundles().iter().map(flags).collect()
 }
 

@@ -18,6 +18,7 @@ pub(crate) mod amendments;
 pub(crate) mod attached;
 mod bind;
 pub(crate) mod borrowed_slots;
+mod bundles;
 pub(crate) mod carried;
 pub(crate) mod collectors;
 pub(crate) mod combinations;
@@ -243,10 +244,11 @@ impl Registry {
     /// per prefix, regardless of how many scopes use it. If different bundles have the same prefix
     /// and title, the later ones get a number, as in `Metrics 2`.
     ///
-    /// The structs of `global!` that are not used yet come last, and have no alerts.
+    /// The structs of `global!` that are not used yet come last, and have no alerts. A bundle
+    /// whose metrics were all unregistered stays listed, unless there are more than 64 prefixes.
     pub fn bundles(&self) -> Vec<Arc<Bundle>> {
         self.inner.with_tables(|tables| {
-            let mut bundles = tables.bundles.clone();
+            let mut bundles = tables.bundles.to_vec();
             for unused in &tables.unused_bundles {
                 if !bundles.iter().any(|listed| listed.supersedes(unused)) {
                     bundles.push(Bundle::numbered_among(unused.clone(), &bundles));
@@ -315,17 +317,16 @@ pub fn registry_id(registry: &Registry) -> u64 {
 /// Adds `bundle` to [`Registry::bundles`], unless it is already listed or is one of tachometer's
 /// self-monitoring bundles. In any case, exports then combine its gauges as it declares.
 pub fn declare_bundle(registry: &Registry, bundle: &Bundle) {
+    declare(registry, bundle, None);
+}
+
+fn declare(registry: &Registry, bundle: &Bundle, source: Option<usize>) {
     for (name, how) in combinations::combinations_of(bundle) {
         combinations::declare_combination(registry, &name, how);
     }
-    if bundle.prefix().starts_with("tachometer_") {
-        return;
-    }
     registry.inner.with_tables(|tables| {
-        if !tables.bundles.iter().any(|listed| listed.declares_the_same_as(bundle)) {
-            let bundle = Bundle::numbered_among(Arc::new(bundle.clone()), &tables.bundles);
-            tables.bundles.push(bundle);
-        }
+        tables.bundles.add(bundle, source);
+        tables.bundles.prune_if_due(|name| tables.families.contains_key(name));
     });
 }
 
@@ -340,12 +341,14 @@ pub(crate) fn declare_unused(registry: &Registry, bundle: Bundle) -> bool {
         if !tables.unused_bundles.contains(&bundle) {
             tables.unused_bundles.push(bundle.clone());
         }
-        let mut registered = tables.bundles.iter().filter(|other| other.supersedes(&bundle));
+        let listed = tables.bundles.with_prefix(bundle.prefix());
+        let mut registered = listed.iter().filter(|other| other.supersedes(&bundle));
         registered.all(|other| other.alerts().next().is_none())
     })
 }
 
-/// Calls [`declare_bundle`], but builds the declaration only once for each `source` and `prefix`.
+/// Like [`declare_bundle`], for a bundle whose metrics have just been registered. It builds the
+/// declaration only once for each `source` and `prefix`, and may forget it when the metrics have gone.
 ///
 /// `source` is the address of the function or constant that the declaration is built from. The
 /// compiler may give that several addresses, which only builds the declaration again.
@@ -354,13 +357,8 @@ pub(crate) fn declare_once(
     (source, prefix): (usize, &str),
     declaration: impl FnOnce() -> Bundle,
 ) {
-    let is_declared = registry.inner.with_tables(|tables| {
-        tables.bundle_sources.iter().any(|known| known.0 == source && known.1 == prefix)
-    });
-    if !is_declared {
-        declare_bundle(registry, &declaration());
-        let known = (source, prefix.to_owned());
-        registry.inner.with_tables(|tables| tables.bundle_sources.push(known));
+    if !registry.inner.with_tables(|tables| tables.bundles.has_source(source, prefix)) {
+        declare(registry, &declaration(), Some(source));
     }
 }
 

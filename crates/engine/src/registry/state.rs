@@ -133,13 +133,11 @@ pub(crate) struct Tables {
     /// engine takes the creation times of the series from that snapshot.
     pub(super) last_snapshot: Option<(u64, Arc<Snapshot>)>,
     /// The descriptions of the bundles that are registered here.
-    pub(super) bundles: Vec<Arc<crate::declaration::Bundle>>,
+    pub(super) bundles: super::bundles::Bundles,
     /// The descriptions of global structs that were not used when an engine started.
     pub(super) unused_bundles: Vec<Arc<crate::declaration::Bundle>>,
     /// The metrics that were registered without making the settings final.
     pub(super) early_metrics: Vec<super::early::EarlyMetric>,
-    /// The source and the prefix of each call of [`declare_once`](super::declare_once).
-    pub(super) bundle_sources: Vec<(usize, String)>,
     /// A random ID that distinguishes this registry's counts from those of another registry or
     /// process.
     pub(super) random_id: Option<u64>,

@@ -328,6 +328,28 @@ fn the_twenty_thousandth_group_fits_with_default_settings() {
 }
 
 #[test]
+fn unregistered_prefixes_do_not_accumulate() {
+    tachometer::bundle! {
+        /// A table.
+        struct Table("table_") {
+            /// Rows read.
+            reads: tachometer::Counter = "reads_total";
+        }
+    }
+    let registry = Registry::new();
+    let register = |prefix: &str| Table::register_as(&registry, prefix, |metric| metric).unwrap();
+    let _kept = [register("b_"), register("a_")];
+    for round in 0..1_000 {
+        register(&format!("table_{round}_")).unregister();
+        assert!(registry.bundles().len() <= 64);
+    }
+    let _again = register("table_0_");
+    let bundles = registry.bundles();
+    let prefixes = [0, 1, bundles.len() - 1].map(|index| bundles[index].prefix());
+    assert_eq!(prefixes, ["b_", "a_", "table_0_"]);
+}
+
+#[test]
 fn a_bundle_can_have_its_own_unregister_method() {
     tachometer::bundle! {
         /// Jobs.

@@ -1,0 +1,76 @@
+//! The declarations of a registry's bundles, by prefix.
+//!
+//! A declaration outlives its metrics, because the history still has their values for its panels.
+//! But a program may use a new prefix for each job, so the prefixes without metrics are forgotten
+//! whenever the number of prefixes has doubled, and exceeds [`MIN_PREFIXES_TO_PRUNE`].
+
+use crate::declaration::Bundle;
+use std::sync::Arc;
+use tachometer_support::sorted_map::SortedMap;
+
+const MIN_PREFIXES_TO_PRUNE: usize = 64;
+
+#[derive(Debug, Default)]
+pub(super) struct Bundles {
+    by_prefix: SortedMap<String, Declarations>,
+    len_after_pruning: usize,
+    next_position: u64,
+}
+
+/// What was declared under one prefix.
+#[derive(Debug, Default)]
+struct Declarations {
+    bundles: Vec<Arc<Bundle>>,
+    /// The place of each of `bundles` in the registry's order of registration.
+    positions: Vec<u64>,
+    /// The source of each call of [`declare_once`](super::declare_once).
+    sources: Vec<usize>,
+    /// Whether a bundle was declared without a source, so that its metrics may never be registered.
+    is_permanent: bool,
+}
+
+impl Bundles {
+    /// Returns all declarations, in the order of their registration.
+    pub(super) fn to_vec(&self) -> Vec<Arc<Bundle>> {
+        let mut ordered = SortedMap::new();
+        for declared in self.by_prefix.values() {
+            ordered.extend(declared.positions.iter().copied().zip(&declared.bundles));
+        }
+        ordered.into_values().cloned().collect()
+    }
+
+    pub(super) fn with_prefix(&self, prefix: &str) -> &[Arc<Bundle>] {
+        self.by_prefix.get(prefix).map_or(&[], |declared| &declared.bundles)
+    }
+
+    pub(super) fn has_source(&self, source: usize, prefix: &str) -> bool {
+        self.by_prefix.get(prefix).is_some_and(|declared| declared.sources.contains(&source))
+    }
+
+    /// Lists `bundle`, unless it is already listed or is one of tachometer's own.
+    pub(super) fn add(&mut self, bundle: &Bundle, source: Option<usize>) {
+        let declared = self.by_prefix.get_or_default(bundle.prefix().to_owned());
+        declared.sources.extend(source);
+        declared.is_permanent |= source.is_none();
+        if !bundle.prefix().starts_with("tachometer_")
+            && !declared.bundles.iter().any(|listed| listed.declares_the_same_as(bundle))
+        {
+            let bundle = Bundle::numbered_among(Arc::new(bundle.clone()), &declared.bundles);
+            declared.bundles.push(bundle);
+            declared.positions.push(self.next_position);
+            self.next_position += 1;
+        }
+    }
+
+    /// Forgets the prefixes that have no registered metric, if that is due.
+    pub(super) fn prune_if_due(&mut self, is_registered: impl Fn(&str) -> bool) {
+        if self.by_prefix.len() <= MIN_PREFIXES_TO_PRUNE.max(2 * self.len_after_pruning) {
+            return;
+        }
+        self.by_prefix.retain(|_, declared| {
+            let mut series = declared.bundles.iter().flat_map(|bundle| bundle.series());
+            declared.is_permanent || series.any(|series| is_registered(series.full_name()))
+        });
+        self.len_after_pruning = self.by_prefix.len();
+    }
+}
