@@ -182,6 +182,8 @@ impl Default for Registry {
 impl Registry {
     /// Creates an empty registry.
     pub fn new() -> Self {
+        // Without an engine, nothing else would free the storage of the registries that were dropped.
+        locks::reclaim_if_due();
         Registry {
             inner: Arc::new(RegistryInner::default()),
             scope: Labels::default(),

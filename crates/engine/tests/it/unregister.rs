@@ -308,6 +308,20 @@ fn unregistered_groups_leak_no_slots_or_names() {
 }
 
 #[test]
+fn the_slots_of_dropped_registries_are_reused_without_an_engine() {
+    run_isolated(|| {
+        // No range of nine slots is ever freed, so each begins after all slots that have been used.
+        let next_slot = || locks::setup().allocate(Class::Scalar, 9).unwrap().slot;
+        let before = next_slot();
+        for _ in 0..10_000 {
+            Registry::new().counter("jobs_total", "Jobs.").unwrap().inc();
+        }
+        let used = next_slot() - before;
+        assert!(used < 5_000, "{used} slots");
+    });
+}
+
+#[test]
 #[cfg_attr(tachometer_portable, ignore = "fewer histograms fit")]
 fn the_twenty_thousandth_group_fits_with_default_settings() {
     run_isolated(|| {
