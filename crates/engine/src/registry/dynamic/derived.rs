@@ -3,7 +3,7 @@
 use super::format::{may_add_series, with_texts};
 use super::key::Packed;
 use super::{DynamicFamily, Format, Purpose};
-use crate::limits::{DEFAULT_FAMILY_LIMIT, LARGE_FAMILY_SERIES};
+use crate::limits::{DEFAULT_FAMILY_LIMIT, LARGE_FAMILY_SERIES, MAX_LABEL_VALUE_BYTES};
 use crate::options::Encoding;
 use crate::registry::series::Series;
 use crate::registry::series_labels::SeriesLabels;
@@ -34,6 +34,10 @@ impl DynamicFamily {
     fn series_with<'t>(&self, tables: &'t mut Tables, texts: &[String]) -> Option<&'t Series> {
         // The name of a family that has ended can belong to a metric of another kind.
         if self.has_ended() {
+            return None;
+        }
+        // The interner would store a text that no series can have.
+        if texts.iter().any(|text| text.len() > MAX_LABEL_VALUE_BYTES) {
             return None;
         }
         let own_labels = tables.interner.intern_pairs(&self.own_labels(texts));
