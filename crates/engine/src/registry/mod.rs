@@ -18,6 +18,7 @@ pub(crate) mod amendments;
 pub(crate) mod attached;
 mod bind;
 pub(crate) mod borrowed_slots;
+mod bundles;
 pub(crate) mod carried;
 pub(crate) mod collectors;
 pub(crate) mod combinations;
@@ -41,6 +42,7 @@ pub(crate) mod layout;
 mod list;
 mod notes;
 pub(crate) mod omitted;
+mod owners;
 pub(crate) mod registration;
 mod rejected;
 pub(crate) mod resume;
@@ -81,6 +83,7 @@ use contents::{ScopeContents, Scopes};
 use family::MetricFamily;
 use giving_way::GivesWay;
 use once_cell::sync::Lazy;
+use owners::Owner;
 use scope::Scope;
 use std::fmt;
 use std::sync::{Arc, Weak};
@@ -130,6 +133,8 @@ pub struct Registry {
     pub(crate) inner: Arc<RegistryInner>,
     /// The labels that this view adds to every series.
     scope: Labels,
+    /// Tells this scope and its clones from others with the same labels.
+    owner: Option<Arc<Owner>>,
     /// Whether the metrics of this view [give way](giving_way) to others.
     gives_way: GivesWay,
     carried: Option<Arc<dyn carried::Carried>>,
@@ -148,6 +153,7 @@ impl fmt::Debug for Registry {
 pub struct WeakRegistry {
     inner: Weak<RegistryInner>,
     scope: Labels,
+    owner: Option<Weak<Owner>>,
 }
 
 impl WeakRegistry {
@@ -156,6 +162,7 @@ impl WeakRegistry {
         Some(Registry {
             inner: self.inner.upgrade()?,
             scope: self.scope.clone(),
+            owner: self.owner.as_ref().and_then(Weak::upgrade),
             gives_way: GivesWay::Never,
             carried: None,
         })
@@ -175,9 +182,12 @@ impl Default for Registry {
 impl Registry {
     /// Creates an empty registry.
     pub fn new() -> Self {
+        // Without an engine, nothing else would free the storage of the registries that were dropped.
+        locks::reclaim_if_due();
         Registry {
             inner: Arc::new(RegistryInner::default()),
             scope: Labels::default(),
+            owner: None,
             gives_way: GivesWay::Never,
             carried: None,
         }
@@ -194,7 +204,7 @@ impl Registry {
     }
 
     /// Returns a view of the registry whose series get the labels of `self` and `labels`.
-    /// Calling [`Registry::unregister`] on the returned view removes all of its series.
+    /// Calling [`Registry::unregister`] on the returned view removes its series.
     ///
     /// # Errors
     /// Returns an error if a label name is invalid, reserved (such as `le`) or used twice, a value
@@ -207,16 +217,24 @@ impl Registry {
         all.extend(labels.into_iter().map(|(k, v)| (k.as_ref().to_owned(), v.as_ref().to_owned())));
         // Apply the rules for histograms, which reject the label `le`, because histograms may be
         // registered in the scope.
-        Ok(self.with_scope(checked_labels(all, Kind::Histogram)?))
+        let scope = checked_labels(all, Kind::Histogram)?;
+        let owner = if scope.len() == self.scope.len() {
+            self.owner.clone()
+        } else {
+            Some(Owner::new(scope.clone(), self.owner.clone()))
+        };
+        Ok(Registry { owner, ..self.with_scope(scope) })
     }
 
     fn with_scope(&self, scope: Labels) -> Registry {
-        Registry { inner: self.inner.clone(), scope, gives_way: self.gives_way, carried: None }
+        let (inner, gives_way) = (self.inner.clone(), self.gives_way);
+        Registry { inner, scope, owner: None, gives_way, carried: None }
     }
 
     /// Returns a reference to this view that does not keep the registry alive.
     pub fn downgrade(&self) -> WeakRegistry {
-        WeakRegistry { inner: Arc::downgrade(&self.inner), scope: self.scope.clone() }
+        let owner = self.owner.as_ref().map(Arc::downgrade);
+        WeakRegistry { inner: Arc::downgrade(&self.inner), scope: self.scope.clone(), owner }
     }
 
     /// Returns the labels that this view adds to every series.
@@ -228,10 +246,11 @@ impl Registry {
     /// per prefix, regardless of how many scopes use it. If different bundles have the same prefix
     /// and title, the later ones get a number, as in `Metrics 2`.
     ///
-    /// The structs of `global!` that are not used yet come last, and have no alerts.
+    /// The structs of `global!` that are not used yet come last, and have no alerts. A bundle
+    /// whose metrics were all unregistered stays listed, unless there are more than 64 prefixes.
     pub fn bundles(&self) -> Vec<Arc<Bundle>> {
         self.inner.with_tables(|tables| {
-            let mut bundles = tables.bundles.clone();
+            let mut bundles = tables.bundles.to_vec();
             for unused in &tables.unused_bundles {
                 if !bundles.iter().any(|listed| listed.supersedes(unused)) {
                     bundles.push(Bundle::numbered_among(unused.clone(), &bundles));
@@ -242,9 +261,11 @@ impl Registry {
     }
 
     /// Returns the entry of `scopes` that lists what was registered through this view's scope.
-    /// Creates the entry if necessary.
+    /// Creates the entry if necessary. This view owns the collectors that the caller adds to it.
     fn contents<'a>(&self, scopes: &'a mut Scopes) -> &'a mut ScopeContents {
-        scopes.get_or_insert(&self.scope, || self.new_scope())
+        let contents = scopes.get_or_insert(&self.scope, || self.new_scope());
+        contents.owners.enter(self.owner.as_ref(), &contents.collectors);
+        contents
     }
 
     fn new_scope(&self) -> Arc<Scope> {
@@ -298,17 +319,16 @@ pub fn registry_id(registry: &Registry) -> u64 {
 /// Adds `bundle` to [`Registry::bundles`], unless it is already listed or is one of tachometer's
 /// self-monitoring bundles. In any case, exports then combine its gauges as it declares.
 pub fn declare_bundle(registry: &Registry, bundle: &Bundle) {
+    declare(registry, bundle, None);
+}
+
+fn declare(registry: &Registry, bundle: &Bundle, source: Option<usize>) {
     for (name, how) in combinations::combinations_of(bundle) {
         combinations::declare_combination(registry, &name, how);
     }
-    if bundle.prefix().starts_with("tachometer_") {
-        return;
-    }
     registry.inner.with_tables(|tables| {
-        if !tables.bundles.iter().any(|listed| listed.declares_the_same_as(bundle)) {
-            let bundle = Bundle::numbered_among(Arc::new(bundle.clone()), &tables.bundles);
-            tables.bundles.push(bundle);
-        }
+        tables.bundles.add(bundle, source);
+        tables.bundles.prune_if_due(|name| tables.families.contains_key(name));
     });
 }
 
@@ -323,12 +343,14 @@ pub(crate) fn declare_unused(registry: &Registry, bundle: Bundle) -> bool {
         if !tables.unused_bundles.contains(&bundle) {
             tables.unused_bundles.push(bundle.clone());
         }
-        let mut registered = tables.bundles.iter().filter(|other| other.supersedes(&bundle));
+        let listed = tables.bundles.with_prefix(bundle.prefix());
+        let mut registered = listed.iter().filter(|other| other.supersedes(&bundle));
         registered.all(|other| other.alerts().next().is_none())
     })
 }
 
-/// Calls [`declare_bundle`], but builds the declaration only once for each `source` and `prefix`.
+/// Like [`declare_bundle`], for a bundle whose metrics have just been registered. It builds the
+/// declaration only once for each `source` and `prefix`, and may forget it when the metrics have gone.
 ///
 /// `source` is the address of the function or constant that the declaration is built from. The
 /// compiler may give that several addresses, which only builds the declaration again.
@@ -337,13 +359,8 @@ pub(crate) fn declare_once(
     (source, prefix): (usize, &str),
     declaration: impl FnOnce() -> Bundle,
 ) {
-    let is_declared = registry.inner.with_tables(|tables| {
-        tables.bundle_sources.iter().any(|known| known.0 == source && known.1 == prefix)
-    });
-    if !is_declared {
-        declare_bundle(registry, &declaration());
-        let known = (source, prefix.to_owned());
-        registry.inner.with_tables(|tables| tables.bundle_sources.push(known));
+    if !registry.inner.with_tables(|tables| tables.bundles.has_source(source, prefix)) {
+        declare(registry, &declaration(), Some(source));
     }
 }
 
