@@ -60,7 +60,7 @@
 //! | Slow and stuck operations | [`Stages`], [`StageTimer`], [`SlowOperation`], [`Operations`], [`Operation`] |
 //! | Updates that belong together | [`group`], [`Group`], [`Straggler`] |
 //! | Bundles of metrics, panels and alerts | [`bundle!`], [`Unregister`], [`declare`], [`catalogue`] |
-//! | Registries | [`RegistrySettings`], [`WeakRegistry`], [`Collector`], [`Rejected`], [`Error`] |
+//! | Registries | [`RegistrySettings`], [`WeakRegistry`], [`Collector`], [`Collection`], [`Rejected`], [`Error`] |
 //! | Settings and limits | [`EngineBuilder`], [`Peaks`], [`Worst`], [`Budget`], [`ProcessSettings`], [`barrier_mode`], [`Mode`], [`limits`] |
 //! | Contents of a snapshot | [`SeriesView`], [`Value`], [`Definition`], [`Kind`], [`HistogramSnapshot`], [`ExplicitBuckets`], [`Exemplar`], [`Delta`] |
 //! | Formats for scraping | [`TextEncoder`], [`OpenMetricsEncoder`], [`ProtobufEncoder`], [`ClientLibrary`] |
@@ -267,12 +267,12 @@ pub use tachometer_engine::__derive;
 pub use tachometer_engine::HdrInterval;
 #[doc(inline)]
 pub use tachometer_engine::{
-    Buckets, Budget, Clock, Collector, Combine, Counter, CounterRef, Definition, Delta, Displayed,
-    Engine, EngineBuilder, EnumFamily, EnumLabels, Error, Exemplar, ExplicitBuckets, FamilyOf,
-    FloatCounter, FloatHistogram, Gauge, GaugeGuard, GaugeRef, Group, Histogram, HistogramRef,
-    HistogramSnapshot, IntGauge, IntHistogram, Kind, LabelEnum, Labels, LookupOf, ManualClock,
-    Metric, MetricBuilder, Mode, Moment, Operation, Operations, OwnedTimer, PeakGauge, Peaks,
-    Precision, ProcessSettings, Registry, RegistrySettings, Rejected, SampledTimer, Sampler,
+    Buckets, Budget, Clock, Collection, Collector, Combine, Counter, CounterRef, Definition, Delta,
+    Displayed, Engine, EngineBuilder, EnumFamily, EnumLabels, Error, Exemplar, ExplicitBuckets,
+    FamilyOf, FloatCounter, FloatHistogram, Gauge, GaugeGuard, GaugeRef, Group, Histogram,
+    HistogramRef, HistogramSnapshot, IntGauge, IntHistogram, Kind, LabelEnum, Labels, LookupOf,
+    ManualClock, Metric, MetricBuilder, Mode, Moment, Operation, Operations, OwnedTimer, PeakGauge,
+    Peaks, Precision, ProcessSettings, Registry, RegistrySettings, Rejected, SampledTimer, Sampler,
     SeriesView, SlowOperation, Snapshot, StageTimer, Stages, Stamp, StateSet, Stopwatch, Straggler,
     Summary, SummarySettings, TimerClock, Timing, Unit, Unregister, UpDownCounter,
     UpDownCounterRef, Value, WeakRegistry, Worst, barrier_mode, bundle, exponential_buckets, group,

@@ -44,6 +44,7 @@
 //! | [`MAX_STRAGGLERS`] threads named by an incomplete snapshot | Further threads are only counted. | `tachometer_moving_shards_total` |
 //! | [`STRAGGLER_SERIES`] series that name a thread which delayed a snapshot, each kept for [`STRAGGLER_SERIES_IDLE`] after the thread resumes | Further names are left out. | `tachometer_overflow_series_records_total` |
 //! | [`CALLBACK_TIMEOUT`] for a gauge's callback, or a callback that runs before snapshots | Snapshots continue without the callback, and its gauge is NaN until the callback returns. | `tachometer_degradations` |
+//! | [`MAX_COLLECTED_AGE`] for the last result of a [collector](crate::Registry::collect) that is blocked | Its series are left out until it returns. | `tachometer_degradations` |
 //! | [`MAX_BLOCKED_CALLBACKS`] callbacks blocked at once in an engine, or 4 in one metric | The other callbacks of the engine or metric are skipped. | `tachometer_degradations` |
 //! | [`DEGRADATION_QUIET`] without dropped data, or up to [`DEGRADATION_RELAPSE`] for a recurring problem | Monitoring is no longer reported as degraded. | The log |
 //! | The system clock is off by [`CLOCK_TOLERANCE`], for less than [`CLOCK_PATIENCE`] | The engine's time ignores the jump. | `tachometer_clock_jumps_total` |

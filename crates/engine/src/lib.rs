@@ -67,6 +67,7 @@ pub use crate::declaration::Combine;
 pub use crate::derived::generated as __derive;
 #[cfg(feature = "derive")]
 pub use crate::derived::{Global, Metrics};
+pub use crate::external::Collection;
 pub use crate::peaks::{PeakGauge, Peaks};
 pub use crate::process::{ProcessSettings, barrier_mode};
 pub use crate::record::builder::MetricBuilder;

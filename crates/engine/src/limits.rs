@@ -41,6 +41,9 @@ pub const STRAGGLER_SERIES_IDLE: Duration = Duration::from_secs(15 * 60);
 /// How long a snapshot waits for a gauge's callback, or for a `Registry::before_snapshots`
 /// callback.
 pub const CALLBACK_TIMEOUT: Duration = Duration::from_millis(500);
+/// How long the last result of a `Registry::collect` callback stays in snapshots while its next call
+/// has not returned. A result that arrived since the previous snapshot is used at any age.
+pub const MAX_COLLECTED_AGE: Duration = Duration::from_secs(10);
 /// The maximum number of an engine's callbacks that can be blocked at once, each on its own thread.
 pub const MAX_BLOCKED_CALLBACKS: usize = 256;
 /// How long monitoring is reported as degraded after the last loss of data. The engine extends this

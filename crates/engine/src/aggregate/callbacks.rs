@@ -13,7 +13,7 @@ use crate::budget::cpu::{CpuGuard, Work};
 use crate::degraded::{Condition, Conditions, Part};
 use crate::limits::{CALLBACK_TIMEOUT, MAX_BLOCKED_CALLBACKS};
 use crate::logging::Level;
-use crate::registry::{Callback, SharedHooks};
+use crate::registry::{Callback, CollectorOutput, SharedHooks};
 use std::cell::Cell;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -62,6 +62,14 @@ impl CallbackList {
         match self {
             CallbackList::Collectors(hooks) => Some(&hooks.get(index)?.callback),
             CallbackList::Gauges(callbacks) => callbacks.get(index),
+        }
+    }
+
+    /// Returns the series that the collector at `index` publishes itself, if any.
+    fn output(&self, index: usize) -> Option<&dyn CollectorOutput> {
+        match self {
+            CallbackList::Collectors(hooks) => hooks.get(index)?.output.as_deref(),
+            CallbackList::Gauges(_) => None,
         }
     }
 
@@ -161,13 +169,23 @@ impl Callbacks {
             self.late_results.extend(value.map(|value| (callback.clone(), value)));
             value.is_none()
         });
-        self.run(CallbackList::Collectors(collectors)).panics
+        let collectors = Arc::new(CallbackList::Collectors(collectors));
+        let results = self.run(&collectors);
+        for (index, value) in results.values.iter().enumerate() {
+            // NaN means that the collector has no new result, neither in time nor late.
+            if value.is_nan()
+                && let Some(output) = collectors.output(index)
+            {
+                output.leave_out_if_old();
+            }
+        }
+        results.panics
     }
 
     /// Calls the gauge callbacks at the end of a snapshot, and reports any callbacks that are
     /// blocked.
     pub(super) fn read_gauges(&mut self, gauges: Vec<Callback>) -> Results {
-        let results = self.run(CallbackList::Gauges(gauges));
+        let results = self.run(&Arc::new(CallbackList::Gauges(gauges)));
         self.late_results.clear();
         self.report_blocked();
         results
@@ -182,8 +200,7 @@ impl Callbacks {
     }
 
     /// Calls `callbacks` in order, and returns one value for each.
-    fn run(&mut self, callbacks: CallbackList) -> Results {
-        let callbacks = Arc::new(callbacks);
+    fn run(&mut self, callbacks: &Arc<CallbackList>) -> Results {
         let mut results = Results::default();
         let mut max_waits = WAITS_PER_TIMEOUT;
         let blocked_before = self.blocked.len();

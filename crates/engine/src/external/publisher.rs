@@ -6,7 +6,9 @@ use crate::Registry;
 use crate::degraded::{Condition, Part, registry_condition};
 use crate::logging::Level;
 use std::sync::Arc;
+use std::time::Duration;
 use tachometer_kernel::locks;
+use tachometer_kernel::time::Instant;
 use tachometer_support::sync::ForkLock;
 
 /// A [`Collected`] that threads can share, and that a forked child can keep using. It reports
@@ -23,7 +25,17 @@ struct State {
     /// The condition that reports refused series, with the value of [`locks::forks`] when it was
     /// created. It is created on the first refusal, and a forked child creates its own.
     refusal_condition: Option<(u64, Arc<Condition>)>,
+    /// When the current series were published, or `None` if they are left out.
+    published_at: Option<Instant>,
     is_closed: bool,
+}
+
+impl State {
+    #[inline]
+    fn interrupt(&mut self) {
+        self.published_at = None;
+        self.collected.table.interrupt(|_| ());
+    }
 }
 
 impl Publisher {
@@ -43,8 +55,9 @@ impl Publisher {
 
     #[inline]
     fn of(collected: Collected, registry: &Registry) -> Publisher {
-        let state = ForkLock::new(State { collected, refusal_condition: None, is_closed: false });
-        Publisher { registry: registry.downgrade(), state }
+        let state =
+            State { collected, refusal_condition: None, published_at: None, is_closed: false };
+        Publisher { registry: registry.downgrade(), state: ForkLock::new(state) }
     }
 
     /// Calls `change` under the lock, unless the publisher is closed or the registry was dropped.
@@ -61,10 +74,12 @@ impl Publisher {
     /// while resumes, unless its value has fallen.
     #[inline]
     pub fn publish(&self, families: &[CollectedFamily]) {
-        let outcome = self.with_state(|registry, State { collected, refusal_condition, .. }| {
+        let outcome = self.with_state(|registry, state| {
+            let State { collected, refusal_condition, published_at, .. } = state;
             // A series that an earlier reading lacked may still have been counting then.
             collected.table.has_earlier_totals = registry.inner.had_snapshot();
             let mut refusals = collected.update(families);
+            *published_at = Some(Instant::now());
             // A duplicate of a process metric is not worth reporting.
             refusals.retain(|refusal| {
                 refusal.cause == Cause::Invalid || !is_process_metric(&refusal.name)
@@ -92,7 +107,18 @@ impl Publisher {
     /// values are not counted again.
     #[inline]
     pub fn interrupt(&self) {
-        self.with_state(|_, state| state.collected.table.interrupt(|_| ()));
+        self.with_state(|_, state| state.interrupt());
+    }
+
+    /// Like [`Publisher::interrupt`], but only if the series were published more than `age` ago.
+    #[inline]
+    pub(super) fn interrupt_if_older_than(&self, age: Duration) {
+        // The age is checked under the lock, so that a result that has just arrived stays.
+        self.with_state(|_, state| {
+            if state.published_at.is_some_and(|published_at| published_at.elapsed() > age) {
+                state.interrupt();
+            }
+        });
     }
 
     /// Ends all series. Afterwards, no method of this publisher has any effect.

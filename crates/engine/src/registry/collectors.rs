@@ -1,14 +1,14 @@
 //! Collectors: functions of the application that are called before each snapshot.
 
-use super::hook::{Callback, CollectorHook, SharedHooks, StartCallback};
+use super::hook::{Callback, CollectorHook, CollectorOutput, SharedHooks, StartCallback};
 use super::{Registry, RegistryInner};
 use std::any::Any;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use tachometer_kernel::locks;
 
-/// A callback that was registered with [`Registry::add_collector`]. Dropping this value leaves the
-/// callback registered.
+/// A callback that was registered with [`Registry::collect`] or [`Registry::add_collector`].
+/// Dropping this value leaves the callback registered.
 #[derive(Clone, Debug)]
 pub struct Collector {
     registry: Weak<RegistryInner>,
@@ -18,7 +18,8 @@ pub struct Collector {
 impl Collector {
     /// Removes the callback and drops it. A snapshot that has already begun may still call it.
     ///
-    /// The series that the callback records in stay registered.
+    /// The series that a callback of [`Registry::collect`] wrote end. Those that a callback records
+    /// in through handles stay registered.
     pub fn unregister(&self) {
         if let Some(registry) = self.registry.upgrade() {
             registry.remove_collector(self.id);
@@ -39,6 +40,9 @@ impl Registry {
     /// callback must not request a snapshot. If it registers series, it should hold a [weak
     /// reference](Registry::downgrade) to the registry, because a strong reference forms a cycle
     /// that is never freed. Holding handles is harmless.
+    ///
+    /// If the series come and go, use [`Registry::collect`] instead. A callback that clears a family
+    /// starts its counters again in every snapshot.
     ///
     /// To remove a single callback later, register it with [`Registry::add_collector`].
     ///
@@ -74,10 +78,21 @@ impl Registry {
         name: Option<Arc<str>>,
         owner: Option<Weak<dyn Any + Send + Sync>>,
     ) -> Collector {
+        self.add_hook_with_output(call, name, owner, None)
+    }
+
+    /// Like [`Registry::add_hook`], for a collector that may publish series of its own.
+    pub(crate) fn add_hook_with_output(
+        &self,
+        call: Arc<dyn Fn() + Send + Sync>,
+        name: Option<Arc<str>>,
+        owner: Option<Weak<dyn Any + Send + Sync>>,
+        output: Option<Arc<dyn CollectorOutput>>,
+    ) -> Collector {
         let _setup = locks::setup();
         let mut tables = self.inner.lock();
         let (callback, scope) = (Callback::Collector(name, call), self.scope.clone());
-        let id = tables.collectors.push(|id| CollectorHook { id, callback, owner, scope });
+        let id = tables.collectors.push(|id| CollectorHook { id, callback, owner, output, scope });
         self.contents(&mut tables.scopes).collectors.insert(id, ());
         self.inner.had_collectors.store(true, Ordering::Relaxed);
         Collector { registry: Arc::downgrade(&self.inner), id }
@@ -163,13 +178,17 @@ impl RegistryInner {
     fn remove_collector(&self, id: u64) {
         // Drop the callback only after the locks are released, because its destructor may use the
         // registry.
-        let _removed = self.with_tables(|tables| {
+        let removed = self.with_tables(|tables| {
             let hook = tables.collectors.remove(id)?;
             let scope = tables.scopes.remove_from(&hook.scope, |contents| {
                 contents.collectors.remove(&id);
             });
             Some((hook, scope))
         });
+        // The series end here, because a snapshot in progress may delay the hook's destructor.
+        if let Some(output) = removed.as_ref().and_then(|(hook, _)| hook.output.as_ref()) {
+            output.end();
+        }
     }
 }
 

@@ -18,6 +18,17 @@ pub(crate) enum Callback {
     Collector(Option<Arc<str>>, Arc<dyn Fn() + Send + Sync>),
 }
 
+/// The series that a collector publishes itself. They end when this value is dropped. It must not be
+/// used or dropped under the registry's locks.
+pub(crate) trait CollectorOutput: Send + Sync {
+    /// Leaves the series out of snapshots unless they are recent. Called when a snapshot has no new
+    /// result from the collector.
+    fn leave_out_if_old(&self);
+
+    /// Ends the series for good.
+    fn end(&self);
+}
+
 /// A function that is called before the values for each snapshot are read.
 #[derive(Clone)]
 pub(crate) struct CollectorHook {
@@ -25,6 +36,8 @@ pub(crate) struct CollectorHook {
     pub(crate) callback: Callback,
     /// The hook is removed when its owner is dropped.
     pub(super) owner: Option<Weak<dyn Any + Send + Sync>>,
+    /// The collector's own series. They are not part of `callback`, which a blocked call keeps alive.
+    pub(crate) output: Option<Arc<dyn CollectorOutput>>,
     /// The labels of the scope that the hook was added through.
     pub(super) scope: Labels,
 }

@@ -65,7 +65,7 @@ mod widen;
 pub use settings::RegistrySettings;
 
 pub use collectors::Collector;
-pub(crate) use hook::{Callback, CollectorHook, SharedHooks};
+pub(crate) use hook::{Callback, CollectorHook, CollectorOutput, SharedHooks};
 pub use labels::checked_labels;
 pub(crate) use labels::inherited_labels;
 pub(crate) use registration::Registration;

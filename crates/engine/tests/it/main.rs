@@ -8,6 +8,7 @@ mod bounds;
 mod callbacks;
 mod clock;
 mod cohorts;
+mod collectors;
 mod conveniences;
 mod cursor;
 mod declare;
