@@ -10,9 +10,9 @@ use crate::proto::{Metric, MetricFamily, MetricType};
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Once};
-use tachometer_engine::adapter::{add_named_collector, attached, when_running};
+use tachometer_engine::adapter::{attached, when_running};
 use tachometer_engine::diagnostics::{Level, log_message};
-use tachometer_engine::external::{CollectedFamily, CollectedValue, Publisher};
+use tachometer_engine::external::{CollectedFamily, CollectedValue, add_publishing_collector};
 use tachometer_engine::standalone::{Busy, Description, Inclusion};
 
 /// A target's state for one included registry. It is dropped with the target, or when the target's
@@ -65,7 +65,7 @@ impl Registry {
     /// - A histogram that shares its name with one from tachometer's own API but has different
     ///   buckets is read like a custom collector, and converted to those buckets.
     /// - An untyped metric of a custom collector becomes a gauge. If the collector blocks, the log
-    ///   and health name its first metric.
+    ///   and health name its first metric, and its series are left out once they are 10 s old.
     /// - A custom collector runs outside any async runtime, and its timestamps are left out. Its
     ///   first panic and its first timestamp are logged with its name.
     /// - If a custom collector is unregistered and registered again, its series count as new ones,
@@ -107,18 +107,14 @@ impl Decoration {
 pub(super) enum Export {
     /// One of this crate's metrics, which the engine reads directly.
     Native(#[allow(dead_code, reason = "it is held for its destructor")] Inclusion),
-    /// A custom collector, which a callback reads before each snapshot. The callback passes the
-    /// values to the target through the publisher.
-    Custom(tachometer_engine::Collector, Arc<Publisher>),
+    /// A custom collector, which a callback reads before each snapshot.
+    Custom(tachometer_engine::Collector),
 }
 
 impl Drop for Export {
     fn drop(&mut self) {
-        if let Export::Custom(callback, publisher) = self {
+        if let Export::Custom(callback) = self {
             callback.unregister();
-            // End the series explicitly. Dropping this reference is not enough, because a callback
-            // that is blocked still holds the publisher.
-            publisher.close();
         }
     }
 }
@@ -147,26 +143,22 @@ impl Export {
         let name = decoration.prefixed_name(name);
         let collector = registered.collector.clone();
         let decoration = decoration.clone();
-        let shared_publisher = Arc::new(Publisher::new(target));
-        let publisher = shared_publisher.clone();
         let panicked = Warning::new(&name, PANIC_ADVICE);
         let has_timestamps = Warning::new(&name, TIMESTAMP_ADVICE);
-        let callback = add_named_collector(target, &name, move || {
+        let callback = add_publishing_collector(target, &name, move || {
             let families = catch_unwind(AssertUnwindSafe(|| collector.collect()));
             let families = families.unwrap_or_else(|panic| {
-                // The values are unknown, so leave the series out until the collector succeeds.
-                publisher.interrupt();
                 panicked.log_once();
-                // Propagate the panic so that the engine counts it.
+                // Propagate the panic so that the engine counts it and leaves the series out.
                 resume_unwind(panic)
             });
             if families.iter().flat_map(MetricFamily::get_metric).any(|it| it.timestamp_ms() != 0) {
                 has_timestamps.log_once();
             }
             let families = families.into_iter().map(|family| collected_family(family, &decoration));
-            publisher.publish(&families.collect::<Vec<_>>());
+            Some(families.collect())
         });
-        Export::Custom(callback, shared_publisher)
+        Export::Custom(callback)
     }
 }
 

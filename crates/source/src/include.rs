@@ -6,7 +6,7 @@ use super::{Sample, SampleFamily, SampleKind, SampleValue, Samples};
 use std::fmt::Display;
 use tachometer_engine::Registry;
 use tachometer_engine::diagnostics::{Level, Part, registry_condition};
-use tachometer_engine::external::{CollectedFamily, CollectedValue, Publisher};
+use tachometer_engine::external::{CollectedFamily, CollectedValue, add_publishing_collector};
 use tachometer_support::sync::Mutex;
 
 /// Includes the metrics of another library in each snapshot of `registry`.
@@ -42,35 +42,29 @@ use tachometer_support::sync::Mutex;
 /// Exemplars and timestamps are left out.
 ///
 /// A series is left out if it is already in the registry, if its metric cannot be parsed, or if the
-/// `encode` call fails. Each of these problems is logged and shown in health reports.
+/// `encode` call fails or [stays blocked](Registry::collect). Each of these problems is logged and
+/// shown in health reports.
 pub fn include<E: Display>(
     registry: &Registry,
     encode: impl FnMut(&mut String) -> Result<(), E> + Send + 'static,
 ) {
-    let publisher = Publisher::new(registry);
     let recovery_message = "an included registry can be read again";
     let condition = registry_condition(registry, Part::Source, recovery_message);
     let encoder = Mutex::new((encode, String::new()));
-    registry.before_snapshots(move || {
-        let Some(mut encoder) = encoder.try_lock() else {
-            // An earlier call of `encode` has not returned, so leave the series out of this
-            // snapshot. Do not wait for that call: in a forked child, it will never return.
-            return publisher.interrupt();
-        };
+    add_publishing_collector(registry, "an included registry", move || {
+        // If an earlier call of `encode` has not returned, leave the series out of this snapshot.
+        // Do not wait for that call: in a forked child, it will never return.
+        let mut encoder = encoder.try_lock()?;
         let (encode, text) = &mut *encoder;
         text.clear();
         let encoded = encode(text).map_err(|error| error.to_string());
-        let problem = match encoded.and_then(|()| parse(text)) {
+        let (families, problem) = match encoded.and_then(|()| parse(text)) {
             Ok(samples) => {
                 let malformed = samples.malformed().next().map(ToString::to_string);
                 let families = samples.families.into_iter().map(to_collected_family);
-                publisher.publish(&families.collect::<Vec<_>>());
-                malformed
+                (Some(families.collect::<Vec<_>>()), malformed)
             }
-            Err(error) => {
-                publisher.interrupt();
-                Some(error)
-            }
+            Err(error) => (None, Some(error)),
         };
         match problem {
             Some(problem) => {
@@ -80,6 +74,7 @@ pub fn include<E: Display>(
             }
             None => condition.clear(),
         }
+        families
     });
 }
 

@@ -286,6 +286,23 @@ fn a_blocked_collector_is_reported_by_name_and_affects_only_its_own_series() {
 }
 
 #[test]
+fn a_blocked_collector_is_left_out_once_its_value_is_old() {
+    use test_support::loopback::wait_until;
+    static QUEUE: Mutex<f64> = Mutex::new(3.0);
+    let (registry, target) = (Registry::new(), tachometer_engine::Registry::new());
+    registry.include_in(&target);
+    let engine = Engine::builder().registry(&target).start().unwrap();
+    let gauge = PullingGauge::new("queue_length", "Help.", Box::new(|| *QUEUE.lock().unwrap()));
+    registry.register(Box::new(gauge.unwrap())).unwrap();
+    wait_until("the first value", || engine.refresh().gauge("queue_length") == Ok(3.0));
+    let mut guard = QUEUE.lock().unwrap();
+    *guard = 50_000.0;
+    wait_until("the series is left out", || engine.refresh().gauge("queue_length").is_err());
+    drop(guard);
+    wait_until("the new value", || engine.refresh().gauge("queue_length") == Ok(50_000.0));
+}
+
+#[test]
 fn a_blocked_collector_can_be_unregistered_and_replaced() {
     use tachometer_engine::runtime::EngineExt as _;
     use test_support::loopback::wait_until;
