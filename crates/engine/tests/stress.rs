@@ -207,7 +207,7 @@ fn a_group_that_is_closed_by_a_thread_local_destructor_is_counted() {
             let thread = std::thread::spawn(move || {
                 let group = group();
                 group.add(counter, 3);
-                group.record(histogram, 1 << (number % 50));
+                group.record(histogram, 1_u64 << (number % 50));
                 if number % 2 == 0 {
                     OPEN_GROUP.with(|cell| *cell.borrow_mut() = Some(group));
                 } else {

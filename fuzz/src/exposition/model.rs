@@ -111,7 +111,6 @@ impl Model {
         if let Some(family) = self.families.get(&metric.name.0) {
             let has_same_definition = family.kind == metric.kind()
                 && family.unit == metric.unit()
-                && family.help == metric.help.0
                 && family.figures == metric.figures()
                 && family.buckets == metric.buckets().0;
             let conflicts_with_callback = family

@@ -199,7 +199,7 @@ fn limits_and_idle_timeouts_apply_to_summaries() {
         [Some(1), None, Some(2)]
     );
     run_seconds(&engine, 15);
-    assert_eq!(engine.refresh().select("wait_count", &[]).count(), 0);
+    assert_eq!([("peer", "a"), ("peer", "b")].map(count), [None, None]);
     stored.record(1.0);
     handle_for("c").record(1.0);
     assert_eq!([("peer", "a"), ("peer", "c")].map(count), [Some(1), Some(1)]);
@@ -366,13 +366,13 @@ fn a_label_of_the_metric_overrides_a_label_of_the_scope() {
 fn a_second_copy_of_a_process_metric_is_not_a_conflict() {
     for mode in all_modes() {
         let registry = Registry::new();
-        registry.gauge("process_open_fds", "Files.").unwrap().set(7.0);
-        registry.gauge("open_orders", "Orders.").unwrap();
+        registry.counter("process_open_fds", "Files.").unwrap().add(7);
+        registry.counter("open_orders", "Orders.").unwrap();
         let (recorder, engine) = (recorder(&registry, mode), manual_engine(&registry));
         let refused = || engine.refresh().counter("tachometer_facade_refused_total").unwrap();
         with_local_recorder(&recorder, || {
             gauge!("process.open_fds").set(12.0);
-            assert_eq!((refused(), engine.snapshot().gauge("process_open_fds")), (0, Ok(7.0)));
+            assert_eq!((refused(), engine.snapshot().counter("process_open_fds")), (0, Ok(7)));
             gauge!("open_orders").set(1.0);
             assert_eq!(refused(), 1);
             // Two of the application's own metrics with the same name do conflict.

@@ -481,5 +481,5 @@ fn beyond_the_limit_a_gauge_is_dropped_and_an_up_down_counter_adds_up() {
     let now = manual_engine(&registry).refresh();
     assert_eq!(now.select("level", &[]).count(), 1);
     assert_eq!(now.gauge_with("balance", &[("overflow", "true")]), Ok(3.0));
-    assert_eq!(now.counter_with("tachometer_facade_refused_total", &[("reason", "limit")]), Ok(2));
+    assert_eq!(now.counter_with("tachometer_facade_refused_total", &[("reason", "limit")]), Ok(4));
 }

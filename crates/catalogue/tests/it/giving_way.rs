@@ -143,7 +143,7 @@ fn an_identical_metric_is_shared_and_then_stays() {
     let _probe = Probe::register(&registry);
     let own = RaftConditionMetrics::register(&registry).unwrap();
     own.serving_time.add(2);
-    assert!(registry.gauge("raft_serving", HELP).is_err());
+    assert!(registry.counter("raft_serving", HELP).is_err());
     assert_eq!(
         manual_engine(&registry).refresh().counter("raft_serving_seconds_total").unwrap(),
         7

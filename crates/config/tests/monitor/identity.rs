@@ -319,16 +319,16 @@ fn write_rule(config: &Path, rule: &str) {
 
 #[test]
 fn a_restart_sends_what_the_webhook_has_not_accepted() {
-    // The server refuses the first page, its repeat at the stop, and the first resolution.
+    // The server refuses the first page and the first resolution, and their repeats at the stop.
     let hook = FakeServer::with_handler("127.0.0.1:0", |number, stream| {
-        send_text(stream, &format!("HTTP/1.1 {} X\r\n\r\n", [404, 404, 200, 404, 200][number]));
+        send_text(stream, &format!("HTTP/1.1 {} X\r\n\r\n", [404, 404, 200, 404, 404, 200][number]));
     });
     let config = config_with_webhook("unaccepted", &hook, "files = ['a.yml']");
     write_rule(&config, "{alert: A, expr: level > 0}");
     let clock = new_clock();
     // The level in each run, whether it delivers everything, and the number of requests so far.
     let runs =
-        [(1, false, 2), (1, true, 3), (1, true, 3), (0, false, 4), (0, true, 5), (0, true, 5)];
+        [(1, false, 2), (1, true, 3), (1, true, 3), (0, false, 5), (0, true, 6), (0, true, 6)];
     for (run, (level, is_delivered, request_count)) in (0..).zip(runs) {
         let monitor = builder(&config, &clock, run).start_without_listener().unwrap();
         monitor.engine().registry().gauge("level", "A.").unwrap().set(f64::from(level));

@@ -131,7 +131,7 @@ fn check_every_magnitude(with_engine: bool, histograms: usize, rounds: u64) {
     let handles: Vec<_> = (0..histograms).map(|id| metric(id).histogram().unwrap()).collect();
     let (rounds, last) = record(&registry, with_engine, rounds, move |number| {
         for histogram_handle in handles.iter() {
-            histogram_handle.record(1 << (number % 64));
+            histogram_handle.record(1_u64 << (number % 64));
         }
     });
     let values = last.histogram("values").unwrap();

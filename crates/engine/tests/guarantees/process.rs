@@ -43,7 +43,7 @@ fn reserved_memory_is_left_out_of_core_dumps() {
             tachometer::prepare_thread().unwrap();
             sizes
         });
-        let record = || (0..64).for_each(|bit| sizes.record(1 << bit));
+        let record = || (0..64).for_each(|bit| sizes.record(1_u64 << bit));
         thread::scope(|scope| scope.spawn(|| check_excluded(record)).join().unwrap());
         // After a few snapshots, the engine returns the exited thread's memory to the system. Its
         // address range must stay excluded from core dumps.

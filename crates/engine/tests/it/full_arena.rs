@@ -248,7 +248,7 @@ fn exhausted_address_space_rejects_metrics_without_panicking() {
         // Recording does not fail, and the registry lists the rejected metrics.
         for value in 0..100 {
             NO_SLOT_COUNTER.inc();
-            NO_SLOT_HISTOGRAM.record(value << (value % 60));
+            NO_SLOT_HISTOGRAM.record((value as u64) << (value % 60));
             let group = tachometer::group();
             group.add(&NO_SLOT_COUNTER, 1);
             group.record(&NO_SLOT_HISTOGRAM, value);

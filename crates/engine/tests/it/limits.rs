@@ -215,7 +215,7 @@ fn check_static_handles_without_slots(engine: &Engine) {
     let colors: EnumFamily<Counter, Color> = EnumFamily::new("late_colors_total", "No slot.");
     for bit in 0..64 {
         late.inc();
-        values.record(1 << bit);
+        values.record(1_u64 << bit);
         colors.at(Color::Blue).inc();
         colors.handle(Color::Blue).inc();
     }

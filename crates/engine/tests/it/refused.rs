@@ -120,7 +120,7 @@ fn record_through_rejected_handles(count: usize) {
         for round in 0..4 {
             counter.inc();
             gauge.set(1.0);
-            histogram.record(1 << (round * 15));
+            histogram.record(1_u64 << (round * 15));
             histogram.record(u64::MAX);
             colors.at(Color::Blue).inc();
             colors.handle(Color::Blue).inc();

@@ -12,7 +12,7 @@ fn document(copies: usize) -> String {
     let registry = Registry::new();
     let wide = registry.metric("wide", "Wide.").precision(Precision::Three).histogram().unwrap();
     for bit in 0..63 {
-        wide.record(1 << bit);
+        wide.record(1_u64 << bit);
     }
     let engine = Engine::builder().registry(&registry).own_metrics(false);
     let engine = engine.manual(&ManualClock::at(Duration::ZERO)).start().unwrap();

@@ -36,7 +36,7 @@ impl Form {
     fn samples(self, count: u64) -> Samples {
         let process = Fixture::new();
         let waits = process.registry.metric("wait_seconds", "Waits.");
-        let millis = [750, 1_500, 2_250, 3_500].into_iter().cycle().take(count as usize);
+        let millis = [750_u64, 1_500, 2_250, 3_500].into_iter().cycle().take(count as usize);
         let format = match self {
             Form::Hdr(format, precision) => {
                 let waits = waits.unit(Unit::Nanoseconds).precision(precision).histogram().unwrap();

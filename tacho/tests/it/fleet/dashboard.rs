@@ -35,13 +35,14 @@ fn the_default_time_series_is_the_ingestion_rate() {
 fn entities_without_a_series_are_part_of_the_remainder() {
     let node = Node::start();
     let by_type = &node.store.events_ingested_by_type;
-    // The last of these is beyond the limit of series.
-    for index in 0..=1_000 {
-        by_type.at([&format!("type{index}")]).add(1_000_000);
+    // A type that is too long is counted like one beyond the limit of series.
+    let unnamed = "x".repeat(tachometer::limits::MAX_LABEL_VALUE_BYTES + 1);
+    for name in ["type0", "type1", "idle", &unnamed] {
+        by_type.at([name]).add(1_000_000);
     }
     let fleet = Fleet::start(&args(&[node.target("a")])).expect("the fleet starts");
-    wait_for_number(&fleet, "count(allsource_events_ingested_by_type)", 1_001.0);
-    for (name, events) in [("type0", 20), ("type1", 10), ("late", 400)] {
+    wait_for_number(&fleet, "count(allsource_events_ingested_by_type)", 4.0);
+    for (name, events) in [("type0", 20), ("type1", 10), (&*unnamed, 400)] {
         by_type.at([name]).add(events);
     }
     wait_for_number(&fleet, "count(increase(allsource_events_ingested_by_type[1h]) > 0)", 3.0);

@@ -125,7 +125,7 @@ fn an_opened_history_keeps_its_memory_limit() {
         let wide = run.engine.registry().metric("wide", "W.").label("at", at.to_string());
         let wide = wide.histogram().unwrap();
         for power in 0..40 {
-            wide.record(1 << power);
+            wide.record(1_u64 << power);
         }
     }
     let history = builder(&dir.log()).start(&run.engine).unwrap();
