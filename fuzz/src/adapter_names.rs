@@ -227,13 +227,16 @@ fn check(plan: &Plan, registry: &Registry, adapter: &dyn Adapter) {
         .unwrap_or_else(|error| panic!("{error}:\n{}", String::from_utf8_lossy(&bytes)));
 
     let mut totals: Vec<(f64, String)> = Vec::new();
-    let mut refused = 0;
+    let (mut refused, mut beyond_limit) = (0, 0);
     for family in &families {
         let value = |sample: &text_format::Sample| sample.value.parse::<f64>().expect("a number");
         if family.name == REFUSED {
-            let is_conflict =
-                |sample: &&text_format::Sample| sample.labels.contains(&pair("reason", "conflict"));
-            refused = family.samples.iter().filter(is_conflict).map(value).sum::<f64>() as u32;
+            let total_of = |reason| {
+                let samples = family.samples.iter();
+                let samples = samples.filter(|it| it.labels.contains(&pair("reason", reason)));
+                samples.map(value).sum::<f64>() as u32
+            };
+            (refused, beyond_limit) = (total_of("conflict"), total_of("limit"));
             continue;
         }
         let sum_name = format!("{}_sum", family.name);
@@ -243,24 +246,33 @@ fn check(plan: &Plan, registry: &Registry, adapter: &dyn Adapter) {
     }
 
     // Either a metric is exported with its own total, or all of its updates are counted as refused.
+    // A gauge may also lack updates that were beyond the limit.
+    let (mut dropped, mut refused_or_dropped) = (0, 0);
     for (name, model) in &models {
-        let expected = (model.weight * u64::from(model.update_count)) as f64 * model.scale;
-        let is_expected_total =
-            |(total, _): &(f64, String)| (total - expected).abs() <= expected * 1e-12;
-        match totals.iter().position(is_expected_total) {
-            Some(index) => drop(totals.swap_remove(index)),
+        let is_gauge = model.kind == Kind::Gauge;
+        let fewest = if is_gauge { 1 } else { model.update_count };
+        let exported = (fewest..=model.update_count).find_map(|count| {
+            let expected = (model.weight * u64::from(count)) as f64 * model.scale;
+            let is_expected = |(total, _): &(f64, _)| (total - expected).abs() <= expected * 1e-12;
+            Some((totals.iter().position(is_expected)?, count))
+        });
+        match exported {
+            Some((index, count)) => {
+                totals.swap_remove(index);
+                dropped += model.update_count - count;
+            }
+            None if is_gauge => refused_or_dropped += model.update_count,
             None => {
-                assert!(
-                    expected_refusals + model.update_count <= refused,
-                    "{name:?} ({expected}) is lost: {totals:?}\n{}",
-                    String::from_utf8_lossy(&bytes)
-                );
                 expected_refusals += model.update_count;
+                let text = String::from_utf8_lossy(&bytes);
+                assert!(expected_refusals <= refused, "{name:?} is lost: {totals:?}\n{text}");
             }
         }
     }
     assert!(totals.is_empty(), "unexpected totals: {totals:?}");
-    assert_eq!(expected_refusals, refused);
+    let most_refusals = expected_refusals + refused_or_dropped;
+    assert!((expected_refusals..=most_refusals).contains(&refused), "{refused} refusals");
+    assert!(dropped + most_refusals - refused <= beyond_limit, "updates of a gauge are lost");
 }
 
 fn pair(key: &str, value: &str) -> (String, String) {

@@ -37,9 +37,9 @@
 //! same bounds.
 //!
 //! A histogram is exported with the bounds of `with_boundaries`, converted to its exported unit.
-//! Negative bounds are left out. If the remaining bounds are invalid, the default bounds are used
-//! and a warning is logged. The callbacks of observable instruments run before each snapshot, and
-//! the snapshot contains only the series that the callbacks observed.
+//! If they are invalid, the default bounds are used and a warning is logged. The callbacks of
+//! observable instruments run before each snapshot, and the snapshot contains only the series that
+//! the callbacks observed.
 //!
 //! After [`exemplars_from`](crate::exemplars_from), histograms link their values to the current
 //! trace.

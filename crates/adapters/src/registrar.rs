@@ -525,10 +525,9 @@ fn overflow_labels() -> Labels {
 }
 
 /// Converts `bounds` from the recorded unit, such as nanoseconds, to buckets in the exported unit,
-/// such as seconds. Negative bounds are left out, because no value can be below them. `+Inf` is
-/// left out, because every histogram gets that bucket anyway.
+/// such as seconds. Infinite bounds are left out, because they would count all values or none.
 fn exported_buckets(name: &str, bounds: &[f64], unit: Unit) -> Buckets {
-    let is_kept = |bound: &&f64| !(**bound < 0.0 || **bound == f64::INFINITY);
+    let is_kept = |bound: &&f64| !bound.is_infinite();
     let to_exported_unit = |bound: &f64| {
         // Round to 15 significant digits. This removes the rounding error of scaling, which would
         // show in the `le` label.
@@ -536,7 +535,11 @@ fn exported_buckets(name: &str, bounds: &[f64], unit: Unit) -> Buckets {
         rounded.parse().unwrap_or(f64::NAN)
     };
     let bounds: Vec<f64> = bounds.iter().filter(is_kept).map(to_exported_unit).collect();
-    let buckets = Buckets::computed(&bounds);
+    let mut buckets = Buckets::computed(&bounds);
+    // Only a float histogram can have a negative bound.
+    if bounds.iter().any(|bound| *bound < 0.0) {
+        buckets = Buckets::Explicit(buckets.bounds(unit));
+    }
     check_buckets(buckets, name).map(|()| buckets).unwrap_or_else(|error| {
         log_message(Level::Warn, format_args!("{error}; using the default bounds"));
         Buckets::Auto

@@ -24,8 +24,10 @@ use tachometer_engine::{Buckets, Error, Kind, Registry, SummarySettings, Unit};
 ///
 /// - Names are only sanitized. Units change neither names nor values.
 /// - A histogram is a [summary](tachometer_engine::Summary), with the quantiles 0, 0.5, 0.9, 0.95,
-///   0.99, 0.999 and 1 over one minute. The quantiles are 0 while that window is empty. If the
-///   metric's name already ends in `sum` or `count`, that suffix is not added again.
+///   0.99, 0.999 and 1 over one minute. The quantiles are 0 while that window is empty. As in
+///   the exporter, the oldest third of the window expires at once, so scrapes a minute apart can
+///   miss values. If the metric's name already ends in `sum` or `count`, that suffix is not added
+///   again.
 /// - A histogram that has buckets is a [float histogram](tachometer_engine::FloatHistogram), with
 ///   exact counts at the bucket bounds.
 /// - Values can be negative or of any size. NaN and infinite values are rejected.

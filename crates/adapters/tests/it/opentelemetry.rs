@@ -403,6 +403,24 @@ fn a_dropped_registry_is_freed() {
 }
 
 #[test]
+fn negative_boundaries_count_the_values_below_them() {
+    use opentelemetry::metrics::MeterProvider as _;
+    let registry = tachometer::Registry::new();
+    let provider = tachometer::facade::opentelemetry::MeterProvider::new(&registry).unwrap();
+    let bounds = vec![-5.0, -1.0, 0.0, 2.0];
+    let drift = provider.meter("store").f64_histogram("drift").with_boundaries(bounds).build();
+    let engine = test_support::manual_engine(&registry);
+    let counts_after = |values: &[f64]| {
+        values.iter().for_each(|value| drift.record(*value, &[]));
+        let text = test_support::render_text(&engine);
+        let buckets = text.lines().filter(|line| line.starts_with("drift_bucket"));
+        Vec::from_iter(buckets.map(|line| line.rsplit(' ').next().unwrap().parse::<u64>().unwrap()))
+    };
+    assert_eq!(counts_after(&[0.0, 1.0, 3.0]), [0, 0, 1, 2, 3]);
+    assert_eq!(counts_after(&[-7.0, -5.0, -2.0, -0.5]), [2, 3, 5, 6, 7]);
+}
+
+#[test]
 fn bucket_boundaries_are_converted_to_the_exported_unit() {
     use opentelemetry::metrics::MeterProvider as _;
     let registry = tachometer::Registry::new();
@@ -420,7 +438,7 @@ fn bucket_boundaries_are_converted_to_the_exported_unit() {
     assert_eq!(bounds_of("compaction", "s", &[30.0, 120.0, 600.0]), [30.0, 120.0, 600.0]);
     assert_eq!(bounds_of("wait", "ms", &[0.0, 0.007, 1.1, 250.0]), [0.0, 7e-6, 0.0011, 0.25]);
     assert_eq!(bounds_of("size", "KiBy", &[1.0, 4.0]), [1_024.0, 4_096.0]);
-    assert_eq!(bounds_of("score", "", &[-5.0, 0.5, f64::INFINITY]), [0.5]);
+    assert_eq!(bounds_of("score", "", &[-5.0, 0.5, f64::INFINITY]), [-5.0, 0.5]);
     // Invalid bounds are replaced by the default, and the registry's setting takes precedence.
     let default = tachometer::Buckets::Auto.bounds(tachometer::Unit::Nanoseconds);
     assert_eq!(bounds_of("unsorted", "s", &[2.0, 1.0]), default);

@@ -51,7 +51,9 @@ fn recorder_ways(registry: &Registry) -> Vec<Way> {
         way("held_size", move || size.record(1)),
         Way {
             labels: &[("facade", "metrics"), ("reason", "value")],
-            ..called("tachometer_facade_refused_total", plain(), || histogram!("bad").record(f64::NAN))
+            ..called("tachometer_facade_refused_total", plain(), || {
+                histogram!("bad").record(f64::NAN)
+            })
         },
     ]
 }

@@ -321,7 +321,10 @@ fn write_rule(config: &Path, rule: &str) {
 fn a_restart_sends_what_the_webhook_has_not_accepted() {
     // The server refuses the first page and the first resolution, and their repeats at the stop.
     let hook = FakeServer::with_handler("127.0.0.1:0", |number, stream| {
-        send_text(stream, &format!("HTTP/1.1 {} X\r\n\r\n", [404, 404, 200, 404, 404, 200][number]));
+        send_text(
+            stream,
+            &format!("HTTP/1.1 {} X\r\n\r\n", [404, 404, 200, 404, 404, 200][number]),
+        );
     });
     let config = config_with_webhook("unaccepted", &hook, "files = ['a.yml']");
     write_rule(&config, "{alert: A, expr: level > 0}");

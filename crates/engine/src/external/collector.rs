@@ -31,10 +31,13 @@ pub struct Collection {
 
 impl Collection {
     /// Writes the current total of a [float counter](crate::Kind::FloatCounter). A total that is
-    /// lower than the previous one means that its source has restarted from zero.
+    /// lower than the previous one means that its source has restarted from zero. One that is
+    /// negative or not finite counts as not written.
     #[inline]
     pub fn counter(&mut self, name: &str, help: &str, labels: &[(&str, &str)], total: f64) {
-        self.write(name, help, labels, CollectedValue::Counter(total));
+        if (0.0..f64::INFINITY).contains(&total) {
+            self.write(name, help, labels, CollectedValue::Counter(total));
+        }
     }
 
     /// Writes the current value of a gauge.

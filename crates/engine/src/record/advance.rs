@@ -28,9 +28,8 @@ static SOURCES: ForkLock<Sources> = ForkLock::new(Sources::new());
 /// under the lock, and a call that misses a concurrent change only leaves its total to the next.
 static HAS_SOURCE: AtomicU64 = AtomicU64::new(0);
 
-/// A fall is also a reset once this many threads have reported it, because each reading may come
-/// from a new thread.
-const MAX_WITNESSES: usize = 8;
+/// The number of threads that a [`Source`] remembers.
+const MAX_WITNESSES: usize = 1_024;
 
 #[derive(Debug)]
 struct Sources {
@@ -170,7 +169,8 @@ impl Source {
             self.witnesses.clear();
             return total.saturating_sub(highest);
         }
-        if !self.witnesses.contains(&thread) && self.witnesses.len() + 1 < MAX_WITNESSES {
+        if !self.witnesses.contains(&thread) {
+            self.witnesses.truncate(MAX_WITNESSES - 1);
             self.witnesses.push(thread);
             return 0;
         }
@@ -188,7 +188,7 @@ mod tests {
     use std::time::Duration;
 
     #[test]
-    fn a_fall_is_a_reset_once_a_thread_repeats_it_or_many_threads_report_it() {
+    fn a_fall_is_a_reset_once_a_thread_repeats_it() {
         let increases = |readings: &[(usize, u64)]| {
             let mut source = Source { owner: None, forks: 0, base: 0, witnesses: Vec::new() };
             let mut count = 1_000;
@@ -199,9 +199,9 @@ mod tests {
         };
         assert_eq!(increases(&[(0, 5), (1, 6), (2, 7), (0, 1_001), (1, 8)]), 1);
         assert_eq!(increases(&[(0, 5), (1, 6), (0, 7), (1, 9)]), 9);
-        let from_new_threads = Vec::from_iter((0..MAX_WITNESSES).map(|thread| (thread, 5)));
-        assert_eq!(increases(&from_new_threads[1..]), 0);
-        assert_eq!(increases(&from_new_threads), 5);
+        // Any number of threads can have been overtaken at once.
+        let overtaken = Vec::from_iter((0..2 * MAX_WITNESSES).map(|thread| (thread, 5)));
+        assert_eq!(increases(&overtaken), 0);
     }
 
     #[test]

@@ -53,7 +53,7 @@ pub struct Group {
 ///
 /// A [complete](crate::Snapshot::is_complete) snapshot contains all of the thread's updates in the
 /// group or none of them, whichever handles they go through. That covers counters, histograms,
-/// up-down counters, gauges and state sets, but not summaries or peak gauges. A group is neither a
+/// summaries, up-down counters, gauges and state sets, but not peak gauges. A group is neither a
 /// lock nor a transaction: other threads keep recording, and nothing is rolled back.
 ///
 /// A snapshot waits for open groups, so do not block in one. [`Group`] has the rules for nesting,

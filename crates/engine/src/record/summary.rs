@@ -33,7 +33,8 @@ use tachometer_model::summary::summary_buckets;
 ///
 /// It records like a [`FloatHistogram`](crate::FloatHistogram). A value that the HDR buckets of one
 /// cannot hold, such as a negative value, is as precise but slower: its bucket is shared by all
-/// threads, and is allocated when it is first used.
+/// threads, and is allocated when it is first used. The quantiles can include such a value one
+/// snapshot before `_count` does.
 #[derive(Clone, Debug)]
 pub struct Summary(pub(crate) FloatHandle);
 

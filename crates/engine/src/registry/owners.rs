@@ -54,12 +54,17 @@ fn is_within(owner: &Arc<Owner>, outer: &Arc<Owner>) -> bool {
     lineage(owner).any(|other| Arc::ptr_eq(other, outer))
 }
 
-/// Releases the claims of `owner` and its nested scopes, and returns its peers. `all` are the
-/// owners of the contents that have its labels.
+/// Releases the claims of `owner` and its nested scopes, also those that outer scopes have through
+/// it, and returns its peers. `all` are the owners of the contents that have its labels.
 pub(super) fn release<'a>(
     owner: &Arc<Owner>,
     all: impl Iterator<Item = &'a mut Owners>,
 ) -> Vec<Arc<Owner>> {
+    if let Some(claims) = &*lock(&owner.claims) {
+        for outer in lineage(owner).skip(1) {
+            lock(&outer.claims).get_or_insert_default().subtract(claims);
+        }
+    }
     let mut peers = WeakSet::new();
     let stays = |other: &Weak<Owner>| other.upgrade().is_some_and(|it| !is_within(&it, owner));
     for owners in all {
@@ -70,9 +75,11 @@ pub(super) fn release<'a>(
                 peers.insert(&other);
             }
         }
-        owners.of_attached.by_address.retain(|_, other| stays(other));
+        owners.of_attached.by_address.retain(|_, (other, _)| stays(other));
         for of_collector in owners.of_collectors.values_mut() {
-            of_collector.retain(stays);
+            if of_collector.iter().any(|other| std::ptr::eq(other.as_ptr(), Arc::as_ptr(owner))) {
+                of_collector.clear();
+            }
         }
     }
     Vec::from_iter(peers.iter())
@@ -143,8 +150,9 @@ impl Owners {
 /// A set that does not keep its members alive, and drops the dead ones whenever it has doubled.
 #[derive(Debug)]
 struct WeakSet<T> {
-    /// A weak reference keeps its address from being reused.
-    by_address: SortedMap<usize, Weak<T>>,
+    /// Each member, and how often it was inserted. A weak reference keeps its address from being
+    /// reused.
+    by_address: SortedMap<usize, (Weak<T>, u64)>,
     len_after_pruning: usize,
 }
 
@@ -164,21 +172,56 @@ impl<T> WeakSet<T> {
     }
 
     fn insert(&mut self, member: &Arc<T>) {
-        self.by_address.get_or_insert_with(Arc::as_ptr(member).addr(), || Arc::downgrade(member));
+        let address = Arc::as_ptr(member).addr();
+        self.by_address.get_or_insert_with(address, || (Arc::downgrade(member), 0)).1 += 1;
         if self.by_address.len() > 2 * self.len_after_pruning + SPARE_ENTRIES {
-            self.by_address.retain(|_, member| member.strong_count() > 0);
+            self.by_address.retain(|_, (member, _)| member.strong_count() > 0);
             self.len_after_pruning = self.by_address.len();
         }
     }
 
+    /// Takes back the insertions that `other` has too.
+    fn subtract(&mut self, other: &WeakSet<T>) {
+        for (address, (_, insertions)) in other.by_address.iter() {
+            let Some((_, count)) = self.by_address.get_mut(address) else { continue };
+            *count = count.saturating_sub(*insertions);
+            if *count == 0 {
+                self.by_address.remove(address);
+            }
+        }
+    }
+
     fn iter(&self) -> impl Iterator<Item = Arc<T>> {
-        self.by_address.values().filter_map(Weak::upgrade)
+        self.by_address.values().filter_map(|(member, _)| member.upgrade())
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::{Engine, ManualClock, Registry};
+
+    #[test]
+    fn an_outer_scope_keeps_no_claim_of_an_unregistered_inner_one() {
+        let registry = Registry::new();
+        let clock = ManualClock::at(std::time::Duration::ZERO);
+        let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
+        let [(old, old_shard, _old_reads), (new, _new_shard, _new_reads)] = [(); 2].map(|()| {
+            let node = registry.scope([("node", "1")]).unwrap();
+            let shard = node.scope([("shard", "1")]).unwrap();
+            let reads = shard.counter("reads_total", "Reads.").unwrap();
+            (node, shard, reads)
+        });
+        let is_exported = || {
+            engine.refresh();
+            engine.refresh().counter("reads_total").is_ok()
+        };
+        old_shard.unregister();
+        assert!(is_exported());
+        new.unregister();
+        assert!(!is_exported());
+        drop(old);
+    }
 
     #[test]
     fn dead_members_do_not_accumulate() {

@@ -61,6 +61,8 @@ impl Window {
     /// Drops the steps that began `lifetime` or more before `now`, and assigns the added values to
     /// the step of `now`. Returns whether the values in the window have changed.
     pub(super) fn advance(&mut self, now: Duration, step: Duration, lifetime: Duration) -> bool {
+        // The clock of a new engine starts again, and steps of its future would not expire.
+        self.steps.iter_mut().for_each(|(began, _)| *began = now.min(*began));
         let len = self.steps.len();
         self.steps.retain(|(began, _)| now.saturating_sub(*began) < lifetime);
         let added = std::mem::take(&mut self.added);
@@ -106,5 +108,22 @@ impl Window {
             }
         };
         Some(quantiles.iter().map(value).collect())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn values_expire_after_the_clock_has_started_again() {
+        let mut window = Window::default();
+        window.add([(1.0, 1.0, 1)].into_iter(), (1.0, 1.0));
+        let mut median_at = |second| {
+            let [now, step, lifetime] = [second, 20, 60].map(Duration::from_secs);
+            window.advance(now, step, lifetime);
+            window.quantiles(&[0.5], false)
+        };
+        assert_eq!([1_000, 0, 60].map(&mut median_at), [Some(vec![1.0]), Some(vec![1.0]), None]);
     }
 }
