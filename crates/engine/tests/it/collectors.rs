@@ -152,3 +152,16 @@ fn unregistering_a_blocked_collector_or_its_scope_ends_its_series() {
         });
     }
 }
+
+#[test]
+fn a_total_that_is_negative_or_not_finite_is_left_out() {
+    let registry = Registry::new();
+    registry.collect("shards", |series| {
+        for (shard, total) in [("a", -1.0), ("b", f64::NAN), ("c", f64::INFINITY), ("d", 4.0)] {
+            series.counter("written_total", "Bytes.", &[("shard", shard)], total);
+        }
+    });
+    let now = manual_engine(&registry).refresh();
+    let series = now.series().filter(|series| series.definition.name == "written_total");
+    assert_eq!((series.count(), now.counter("written_total")), (1, Ok(4)));
+}
