@@ -343,7 +343,7 @@ impl Registrar {
         if is_overflow && beyond_limit == BeyondLimit::Drop {
             self.refused.limit.inc();
             let slot = register_slot(self.unexported.metric("dropped", ""), kind).ok()?;
-            let conversion = info.conversion;
+            let conversion = table.keep(key, info);
             return Some(ResolvedSeries {
                 metric: (),
                 slot,
@@ -363,10 +363,7 @@ impl Registrar {
             labels.iter().fold(builder, |builder, (key, value)| builder.label(key, value));
         let slot = register_slot(builder, kind).ok()?;
 
-        let conversion = info.conversion;
-        // Reserve the metric's name even if the overflow series is its only series.
-        table.exported_names.insert(info.exported_name.clone());
-        table.metrics.entry(key.clone()).or_insert(info);
+        let conversion = table.keep(key.clone(), info);
         self.refused.limit.add(is_overflow.into());
         let is_new = !is_overflow && self.count_series(&mut table, key, labels, &slot);
         let omitted = OnceLock::new();
@@ -450,6 +447,13 @@ impl Registrar {
 }
 
 impl Table {
+    /// Reserves the name and the type of a metric, even if all of its series are beyond the limit.
+    /// Returns its conversion.
+    fn keep(&mut self, key: String, info: MetricInfo) -> Conversion {
+        self.exported_names.insert(info.exported_name.clone());
+        self.metrics.entry(key).or_insert(info).conversion
+    }
+
     /// Returns the stored information for a metric name, or derives it if the name is new. Returns
     /// `None` if the name is registered with another type. `raw_name` is the name in the other
     /// library, and `key` is the result of `Registrar::normalized_name` for it.

@@ -38,11 +38,11 @@ impl FamilySize {
 
     /// Logs once that the metric `name` is large, unless someone has chosen its `limit`. `series`
     /// yields the labels of each series.
-    pub fn warn_if_large<'a>(
+    pub fn warn_if_large(
         &mut self,
         name: &str,
         limit: usize,
-        series: &mut dyn Iterator<Item = &'a [(String, String)]>,
+        series: &mut dyn Iterator<Item = &[(String, String)]>,
     ) {
         if self.series < LARGE_FAMILY_SERIES || limit != DEFAULT_FAMILY_LIMIT || self.has_warned {
             return;
