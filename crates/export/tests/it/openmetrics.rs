@@ -178,7 +178,7 @@ fn registry_with_every_type() -> Registry {
         let histogram = histogram.label("odd", label).histogram().unwrap();
         for at in 1_u64..value * 20 {
             let trace = u128::from(at) << 64 | 7;
-            histogram.record_with_exemplar(1 << at, trace.to_be_bytes(), at.to_be_bytes());
+            histogram.record_with_exemplar(1_u64 << at, trace.to_be_bytes(), at.to_be_bytes());
         }
         let set = registry.metric("role", "Role.").label("node", label);
         let set: StateSet<Role> = set.state_set().unwrap();

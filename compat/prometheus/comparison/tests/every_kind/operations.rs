@@ -96,7 +96,10 @@ fn random_update(
     let mut value = random.magnitude(16) as f64 / if is_integer { 1.0 } else { 8.0 };
     let one_in = if kind.is_gauge() { 2 } else { unusual_one_in };
     if !is_unsigned && random.below(one_in) == 0 {
-        value = if !is_integer && random.below(5) == 0 { f64::NAN } else { -value };
+        // A negative value turns an adapter's HDR histogram into another kind of metric. The
+        // adapters' test `any_value` checks that.
+        let is_nan = !is_integer && (random.below(5) == 0 || kind == Kind::Hdr);
+        value = if is_nan { f64::NAN } else { -value };
     }
     if matches!(kind, Kind::Gauge | Kind::IntGauge) && random.below(2) == 0 {
         Update::Set(value)
