@@ -76,9 +76,9 @@ fn each_fault_fires_its_alert_and_no_other() {
     // Each entry has the rule, the labels, and the seconds in which the alert fires and resolves.
     let expected = [
         ("RaftNoLeader", "group=leader", begin + 5..=begin + 5, end..=end),
-        // Fires at the fourth leader change after the first sample, ten seconds apart. Resolves when
-        // the last changes leave the five-minute window.
-        ("RaftLeaderFlapping", "group=flapping", begin + 30..=begin + 30, end + 255..=end + 285),
+        // Fires at the fourth leader change, of which the first is the election at the start.
+        // Resolves when the last changes leave the five-minute window.
+        ("RaftLeaderFlapping", "group=flapping", begin + 20..=begin + 20, end + 255..=end + 285),
         ("RaftFollowerLag", "follower=2,group=lag_seconds", begin + 10..=begin + 10, end..=end),
         (
             "RaftFollowerLagEntries",
