@@ -1,4 +1,4 @@
-//! The cost of each update that cannot take the fast path; see "Slow paths" in docs/recording.md.
+//! The cost of each update that cannot take the fast path; see "Slow paths" in docs/engine/recording.md.
 //!
 //! `cargo bench --bench slow_paths`. Each case is timed call by call, so the times include two
 //! readings of the clock.

@@ -94,7 +94,7 @@
 //! Handles can be cloned and sent to other threads. Recording returns no errors and does not panic.
 //! After [`prepare_thread`], updating an existing series takes no lock, does not allocate and makes
 //! no system call. Other cases, such as the first use of a `static` handle or of a set of label
-//! values, can lock and allocate. [`docs/recording.md`] lists these slow paths.
+//! values, can lock and allocate. [`docs/engine/recording.md`] lists these slow paths.
 //!
 //! # Consistency
 //!
@@ -106,13 +106,13 @@
 //! The guarantee does not cover summaries, peak gauges, or values that come from callbacks, other
 //! libraries' registries or other processes. It has further exceptions, such as messages that are
 //! sent inside a group. A thread that blocks inside a group makes snapshots incomplete.
-//! [`docs/concepts.md`] states the guarantee and all of its exceptions.
+//! [`docs/start/concepts.md`] states the guarantee and all of its exceptions.
 //!
 //! # Cost
 //!
 //! On x86-64, the fast path of `Counter::inc` is a few loads and stores around one add to memory,
 //! with no function call and no `lock` prefix. The time it takes depends mostly on whether that
-//! memory is in the CPU's cache. [`docs/performance.md`] has the measurements, and [`docs/memory.md`]
+//! memory is in the CPU's cache. [`docs/project/performance.md`] has the measurements, and [`docs/operating/resources.md`]
 //! describes the memory that handles and shards use.
 //!
 //! # Limits
@@ -144,7 +144,7 @@
 //!
 //! # Platforms
 //!
-//! The crate needs a target with 64-bit atomics; [`docs/platforms.md`] says which have been tested.
+//! The crate needs a target with 64-bit atomics; [`docs/start/features.md`] says which have been tested.
 //! It uses the `membarrier` system call (Linux 4.14 or later) or the system's equivalent. If
 //! that call is unavailable at startup, every update executes a memory fence instead, which is
 //! slower. [`barrier_mode`] and the `tachometer_info` series report which mode is in use.
@@ -167,20 +167,20 @@
 //!    shard's current buffer accepts updates.
 //! 3. `crates/kernel/src/buffer/scalars.rs` adds to the counter in that buffer.
 //!
-//! `crates/kernel/src/lib.rs` describes how a consistent cut is taken. [`docs/architecture.md`]
-//! describes the other crates, and [`docs/verification.md`] explains how they are tested.
+//! `crates/kernel/src/lib.rs` describes how a consistent cut is taken. [`docs/project/architecture.md`]
+//! describes the other crates, and [`docs/project/verification.md`] explains how they are tested.
 //!
 #![cfg_attr(feature = "start", doc = "[`start`]: start()")]
-#![cfg_attr(not(feature = "start"), doc = manual_link!("`start`", "starting"))]
-#![cfg_attr(not(feature = "start"), doc = manual_link!("`Monitor`", "starting"))]
+#![cfg_attr(not(feature = "start"), doc = manual_link!("`start`", "operating/configuration"))]
+#![cfg_attr(not(feature = "start"), doc = manual_link!("`Monitor`", "operating/configuration"))]
 #![doc = manual_link!("manual", "README")]
-#![doc = manual_link!("`docs/architecture.md`", "architecture")]
-#![doc = manual_link!("`docs/concepts.md`", "concepts")]
-#![doc = manual_link!("`docs/memory.md`", "memory")]
-#![doc = manual_link!("`docs/performance.md`", "performance")]
-#![doc = manual_link!("`docs/platforms.md`", "platforms")]
-#![doc = manual_link!("`docs/recording.md`", "recording")]
-#![doc = manual_link!("`docs/verification.md`", "verification")]
+#![doc = manual_link!("`docs/project/architecture.md`", "project/architecture")]
+#![doc = manual_link!("`docs/start/concepts.md`", "start/concepts")]
+#![doc = manual_link!("`docs/operating/resources.md`", "operating/resources")]
+#![doc = manual_link!("`docs/project/performance.md`", "project/performance")]
+#![doc = manual_link!("`docs/start/features.md`", "start/features")]
+#![doc = manual_link!("`docs/engine/recording.md`", "engine/recording")]
+#![doc = manual_link!("`docs/project/verification.md`", "project/verification")]
 #![cfg_attr(docsrs, feature(doc_cfg))]
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]
@@ -314,28 +314,23 @@ pub use tachometer_serve::{Listener, ListenerBuilder};
 struct Readme;
 
 #[cfg(all(doctest, feature = "start"))]
-#[doc = include_str!("../docs/starting.md")]
+#[doc = include_str!("../docs/operating/configuration.md")]
 struct Starting;
 
-/// The example of the guide to bundles.
 #[cfg(all(doctest, feature = "start", feature = "generate"))]
-#[doc = include_str!("../docs/bundles.md")]
-struct Bundles;
+#[doc = include_str!("../docs/monitoring/alerts.md")]
+struct Alerts;
 
 #[cfg(doctest)]
-#[doc = include_str!("../docs/recording.md")]
+#[doc = include_str!("../docs/engine/recording.md")]
 struct Recording;
 
 #[cfg(all(doctest, feature = "derive"))]
-#[doc = include_str!("../docs/labels.md")]
+#[doc = include_str!("../docs/engine/labels.md")]
 struct Families;
 
-#[cfg(doctest)]
-#[doc = include_str!("../docs/timing.md")]
-struct Timers;
-
 #[cfg(all(doctest, feature = "derive", feature = "http", feature = "metrics"))]
-#[doc = include_str!("../docs/coming-from.md")]
+#[doc = include_str!("../docs/start/migrating.md")]
 struct Migration;
 
 #[cfg(all(
@@ -347,45 +342,33 @@ struct Migration;
     feature = "tokio",
     feature = "tracing"
 ))]
-#[doc = include_str!("../docs/facades.md")]
+#[doc = include_str!("../docs/engine/other-libraries.md")]
 struct Adapters;
 
 #[cfg(all(doctest, feature = "http"))]
-#[doc = include_str!("../docs/exporting.md")]
+#[doc = include_str!("../docs/engine/exporting.md")]
 struct Serving;
 
 #[cfg(all(doctest, feature = "push", feature = "remote-write", feature = "tls"))]
-#[doc = include_str!("../docs/pushing.md")]
+#[doc = include_str!("../docs/engine/pushing.md")]
 struct Pushing;
 
 #[cfg(doctest)]
-#[doc = include_str!("../docs/formats.md")]
-struct Formats;
-
-#[cfg(doctest)]
-#[doc = include_str!("../docs/canary.md")]
+#[doc = include_str!("../docs/consensus/paging.md")]
 struct Canaries;
 
-#[cfg(doctest)]
-#[doc = include_str!("../docs/simulation.md")]
-struct Simulation;
-
 #[cfg(all(doctest, feature = "json", feature = "testing"))]
-#[doc = include_str!("../docs/soak.md")]
-struct SoakTests;
+#[doc = include_str!("../docs/engine/testing.md")]
+struct Testing;
 
 #[cfg(all(doctest, feature = "start", feature = "consensus"))]
-#[doc = include_str!("../docs/consensus.md")]
-struct Consensus;
+#[doc = include_str!("../docs/consensus/raft.md")]
+struct Raft;
 
 #[cfg(all(doctest, feature = "start", feature = "consensus"))]
-#[doc = include_str!("../docs/bft.md")]
+#[doc = include_str!("../docs/consensus/bft.md")]
 struct Bft;
 
 #[cfg(all(doctest, feature = "consensus"))]
-#[doc = include_str!("../docs/raft.md")]
-struct Raft;
-
-#[cfg(all(doctest, feature = "consensus"))]
-#[doc = include_str!("../docs/groups.md")]
+#[doc = include_str!("../docs/consensus/groups.md")]
 struct ManyGroups;

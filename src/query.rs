@@ -46,7 +46,7 @@
 //!
 //! # Supported features
 //!
-//! [`docs/promql.md`] lists the supported functions, operators and modifiers, and
+//! [`docs/monitoring/history.md`] lists the supported functions, operators and modifiers, and
 //! the results of Prometheus's own test suite. Features that Prometheus keeps behind feature flags
 //! require [`Language::experimental`]. As an extension, a selector can have `or` between its
 //! matchers.
@@ -88,7 +88,7 @@
 //! results. A query that exceeds a limit fails with an error that suggests how to change the query.
 //! The error is returned to the caller and is not counted in any metric.
 //!
-#![doc = crate::manual_link!("`docs/promql.md`", "promql")]
+#![doc = crate::manual_link!("`docs/monitoring/history.md`", "monitoring/history")]
 
 #[doc(inline)]
 pub use tachometer_query::{

@@ -1,4 +1,4 @@
-//! Checks the table of crates in `docs/architecture.md` against the manifests.
+//! Checks the table of crates in `docs/project/architecture.md` against the manifests.
 
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -50,7 +50,8 @@ fn members() -> BTreeMap<String, Member> {
 
 /// Returns the crates of the table, from the top down.
 fn table() -> Vec<String> {
-    let page = std::fs::read_to_string(Path::new(ROOT).join("docs/architecture.md")).unwrap();
+    let page =
+        std::fs::read_to_string(Path::new(ROOT).join("docs/project/architecture.md")).unwrap();
     let section = page.split("\n## ").find(|section| section.starts_with("Crates")).unwrap();
     let mut crates = Vec::new();
     for line in section.lines() {

@@ -8,7 +8,8 @@ mod snippets;
 #[cfg(all(feature = "derive", feature = "http", feature = "testing"))]
 mod tutorial;
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
+use test_support::manual::pages;
 
 fn read(path: impl AsRef<Path>) -> String {
     let path = path.as_ref();
@@ -26,11 +27,11 @@ fn rust_blocks(page: &str) -> impl Iterator<Item = (&str, &str)> {
 /// Puts the steps together as a reader does. The result is the module `tutorial`, which runs them.
 #[test]
 fn the_tutorial_is_one_program() {
-    let page = read(Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/tutorial.md"));
+    let page = read(Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/start/tutorial.md"));
     let blocks = Vec::from_iter(rust_blocks(&page).map(|(_, code)| code));
     let [record, serve, scopes, test] = blocks[..] else { panic!("{} blocks", blocks.len()) };
     let scopes = String::from_iter(scopes.lines().flat_map(|line| ["    ", line, "\n"]));
-    let header = "//! Generated from docs/tutorial.md by `the_tutorial_is_one_program`.\n";
+    let header = "//! Generated from docs/start/tutorial.md by `the_tutorial_is_one_program`.\n";
     let mut program = [header, record, serve, test].join("\n");
     for (old, new) in [
         ("    // Step 4 goes here.\n", scopes.as_str()),
@@ -64,12 +65,13 @@ fn assert_tutorial_is_served(listener: &tachometer::Listener) {
 /// Makes each port in the guide a test of `tacho`, which compares it with the original crate.
 #[test]
 fn the_guides_ports_are_tests() {
-    let page = read(Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/coming-from.md"));
+    let page = read(Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/start/migrating.md"));
     for library in ["`prometheus`", "`prometheus-client`", "vise", "`metrics`"] {
         let (_, section) = page.split_once(&format!("\n## From {library}\n")).expect(library);
         let (_, code) = rust_blocks(section).next().expect(library);
         let name = library.trim_matches('`').replace('-', "_");
-        let header = "//! Generated from docs/coming-from.md by `the_guides_ports_are_tests`.\n";
+        let header =
+            "//! Generated from docs/start/migrating.md by `the_guides_ports_are_tests`.\n";
         let mut program = [header, code].join("\n");
         let check = format!("    super::assert_same_series(&super::{name}_scrape(), &_listener);");
         for (old, new) in [
@@ -97,7 +99,7 @@ fn each_introduction_has_the_same_table_of_types() {
     };
     let table = table_in("README.md");
     assert!(table.iter().any(|row| row.contains("`FamilyOf`")), "{table:#?}");
-    for file in ["docs/tutorial.md", "docs/concepts.md", "src/lib.rs"] {
+    for file in ["docs/start/tutorial.md", "docs/start/concepts.md", "src/lib.rs"] {
         assert_eq!(table_in(file), table, "{file}");
     }
 }
@@ -133,7 +135,7 @@ fn each_example_is_compiled() {
         for (language, code) in rust_blocks(&text) {
             match language {
                 "" | "rust" | "rust,no_run" => assert!(
-                    is_doctest || name == "docs/tutorial.md",
+                    is_doctest || name == "docs/start/tutorial.md",
                     "{name} has an example: include the page as a doctest in src/lib.rs"
                 ),
                 "rust,ignore" => assert!(
@@ -291,21 +293,4 @@ fn the_chart_shows_the_raw_results() {
         "docs/comparison.svg",
         &(lines.join("\n") + "\n</svg>\n"),
     );
-}
-
-/// The README and all pages under docs/, with their paths.
-fn pages(root: &Path) -> Vec<(PathBuf, String)> {
-    let mut pages = vec![root.join("README.md")];
-    let mut folders = vec![root.join("docs")];
-    while let Some(folder) = folders.pop() {
-        let entries = std::fs::read_dir(&folder).expect("a folder of pages");
-        for path in entries.map(|entry| entry.expect("an entry").path()) {
-            match path.extension() {
-                None => folders.push(path),
-                Some(kind) if kind == "md" => pages.push(path),
-                Some(_) => {}
-            }
-        }
-    }
-    pages.into_iter().map(|page| (page.clone(), read(&page))).collect()
 }

@@ -1,4 +1,4 @@
-//! Generated from docs/tutorial.md by `the_tutorial_is_one_program`.
+//! Generated from docs/start/tutorial.md by `the_tutorial_is_one_program`.
 
 use std::time::Duration;
 use tachometer::{Counter, Engine, IntGauge, Listener, Metrics as _, Registry, Timing};

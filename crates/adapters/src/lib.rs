@@ -43,5 +43,5 @@ pub use trace::{TraceContext, exemplars_from};
 
 /// The examples of the guide to HTTP and gRPC servers.
 #[cfg(all(doctest, feature = "axum", feature = "tonic"))]
-#[doc = include_str!("../../../docs/http.md")]
+#[doc = include_str!("../../../docs/engine/http.md")]
 struct Servers;

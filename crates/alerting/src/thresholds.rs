@@ -15,7 +15,7 @@ pub const MAX_ALERT_TIME: Duration = Duration::from_secs(24 * 3_600);
 ///
 /// [`AlertConfig::hotstuff2`] and [`AlertConfig::raft`] provide starting values. With the `rules`
 /// feature, `AlertConfig::rules` builds a rule file that can be evaluated in the process or loaded
-/// into Prometheus. See `docs/alerts.md` for details. The type can be deserialized with serde, and
+/// into Prometheus. See `docs/monitoring/alerts.md` for details. The type can be deserialized with serde, and
 /// corresponds to the `[alerts]` section of a configuration file (feature `config`).
 ///
 /// The alerts read the `catalogue` series of a HotStuff-2 or Raft node, depending on

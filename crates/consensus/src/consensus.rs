@@ -98,7 +98,7 @@
 //!
 //! # Limits of the diagnosis
 //!
-//! These cases affect only the diagnosis, and not whether an alert fires. `docs/diagnosis.md` has
+//! These cases affect only the diagnosis, and not whether an alert fires. `docs/consensus/diagnosis.md` has
 //! the causes, and the more common limits.
 //!
 //! - If all nodes get the same fault, some can be reported separately until the next scrape of the

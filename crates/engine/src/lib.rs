@@ -17,7 +17,7 @@
 //! | [`runtime`] | Attaches components to a running engine. |
 //! | `standalone` | Records in metrics that exist outside any registry. Needs the feature of that name. |
 
-// The private modules form layers, and none imports from a later layer. `docs/architecture.md`
+// The private modules form layers, and none imports from a later layer. `docs/project/architecture.md`
 // lists them.
 
 #![deny(unsafe_code)]

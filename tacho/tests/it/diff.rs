@@ -580,7 +580,7 @@ fn the_command_prints_the_example_of_the_manual() {
         std::fs::write(folder.path().join(name), text.replace(';', "\n")).unwrap();
     }
     let (code, text) = run(folder.path(), "old.txt new.txt");
-    let manual = include_str!("../../../docs/tacho.md");
+    let manual = include_str!("../../../docs/monitoring/tacho.md");
     assert!(code == Some(1) && manual.contains(&format!("```text\n{text}```")), "{text}");
 
     let old = std::fs::File::open(folder.path().join("old.txt")).unwrap();

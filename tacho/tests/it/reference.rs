@@ -53,7 +53,7 @@ fn the_command_reference_is_current() {
     let mut command = <tacho::cli::Cli as CommandFactory>::command();
     command.build();
     let mut markdown = format!(
-        "{NOTICE}\n# Command reference\n\n[The `tacho` command](../tacho.md) explains how to use these.\n"
+        "{NOTICE}\n# Command reference\n\n[The `tacho` command](../monitoring/tacho.md) explains how to use these.\n"
     );
     describe(&mut command, &mut markdown, &mut HashMap::new());
     assert_up_to_date("docs/reference/commands.md", &markdown);
@@ -62,7 +62,7 @@ fn the_command_reference_is_current() {
 #[test]
 fn the_configuration_reference_is_current() {
     let markdown = format!(
-        "{NOTICE}\n# Configuration reference\n\n[Configuration](../configuration.md) explains the file and its syntax. `NAME` is a name \
+        "{NOTICE}\n# Configuration reference\n\n[Configuration](../operating/configuration.md#configuration) explains the file and its syntax. `NAME` is a name \
          of your choice. A value is the default, unless it is marked as an example.\n{}",
         configuration::sections()
     );

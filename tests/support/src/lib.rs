@@ -20,6 +20,7 @@ pub mod forked;
 pub mod generated;
 pub mod http;
 pub mod loopback;
+pub mod manual;
 pub mod mounts;
 pub mod openmetrics;
 pub mod oracle;

@@ -19,8 +19,8 @@ fn list(names: &[&str]) -> String {
 pub fn markdown() -> String {
     let mut page = format!(
         "# Roles and other alerts\n\nThis page is generated from the declarations.\n\n## Roles\n\n\
-         The labels {} identify a cluster, unless you [give labels other roles](../diagnosis.md#who-should-be-there). \
-         [Alertmanager](../notifications.md#through-alertmanager) groups the alerts that match `{CLUSTER_ALERTS}` by cluster, \
+         The labels {} identify a cluster, unless you [give labels other roles](../consensus/diagnosis.md#who-should-be-there). \
+         [Alertmanager](../monitoring/notifications.md#through-alertmanager) groups the alerts that match `{CLUSTER_ALERTS}` by cluster, \
          and any other by its name too. Some have a further role:\n\n| Role | Alerts |\n|---|---|\n",
         list(&CLUSTER_LABELS)
     );
@@ -28,7 +28,7 @@ pub fn markdown() -> String {
         page += &format!("| {text} | {} |\n", list(&names(role)));
     }
 
-    page += "\n## Alerts of thresholds\n\nEach is the alert of a bundle with the limit of a [threshold](../alerts.md#thresholds).\n\n\
+    page += "\n## Alerts of thresholds\n\nEach is the alert of a bundle with the limit of a [threshold](../monitoring/alerts.md#thresholds).\n\n\
              | Alert | Derived from | Severity |\n|---|---|---|\n";
     for configured::Derived { name, from, severity } in configured::DERIVED {
         let severity = severity.map_or("the same".to_owned(), |it| format!("`{}`", it.as_str()));

@@ -1,11 +1,11 @@
-//! Checks that `docs/paging.md`, which operators read during an incident, has a row for each built-in page.
+//! Checks that `docs/consensus/paging.md`, which operators read during an incident, has a row for each built-in page.
 
 use std::collections::BTreeSet;
 use tachometer::catalogue::declarations;
 use tachometer::declare::Severity;
 use tachometer_catalogue::unbundled::{self, configured};
 
-const MANUAL: &str = include_str!("../../../../docs/paging.md");
+const MANUAL: &str = include_str!("../../../../docs/consensus/paging.md");
 
 /// Returns the name and the severity of each built-in alert.
 fn built_in() -> Vec<(String, Severity)> {

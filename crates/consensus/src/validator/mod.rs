@@ -32,7 +32,7 @@ use views::Views;
 /// The most blocks of one epoch that a node is assumed to commit after the next epoch has begun.
 const TRAILING_COMMITS: u64 = 64;
 
-/// Reports what one node of a BFT chain sees. `docs/bft.md` has a complete example.
+/// Reports what one node of a BFT chain sees. `docs/consensus/bft.md` has a complete example.
 ///
 /// ```
 /// use std::time::Duration;

@@ -4,7 +4,7 @@
 //! Each macro expands inside an `impl` block of a type whose method `target` returns a
 //! [`Target`](super::target::Target). A histogram also needs `shared_target`, whose result is `Copy`.
 //! The first argument is `[&]` for a handle, whose methods borrow it, and `[]` otherwise.
-//! `docs/recording.md` lists the differences that remain.
+//! `docs/engine/recording.md` lists the differences that remain.
 
 /// What the expansions name. A module that uses one of the macros imports all of it.
 pub(crate) mod prelude {

@@ -42,7 +42,7 @@ use tachometer_kernel::record::Access;
 ///
 /// # Rare slow paths
 ///
-/// The manual's `docs/recording.md` lists the common slow paths. These are the others:
+/// The manual's `docs/engine/recording.md` lists the common slow paths. These are the others:
 ///
 /// | Case | What happens | How to avoid it |
 /// |---|---|---|

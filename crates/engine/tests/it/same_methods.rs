@@ -1,6 +1,6 @@
 //! Each kind of metric has the same methods as a handle, a reference, a lookup in each family, a
 //! field and a `static`. A missing method fails to compile, and each result is checked against a
-//! snapshot. `docs/recording.md` lists the exceptions.
+//! snapshot. `docs/engine/recording.md` lists the exceptions.
 
 use std::num::NonZeroU32;
 use std::pin::pin;

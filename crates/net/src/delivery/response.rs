@@ -1,5 +1,5 @@
 //! Classifies the HTTP statuses that are not a success. The manual has the same table, with its
-//! sources, under "What each response does" in `docs/pushing.md`.
+//! sources, under "What each response does" in `docs/engine/pushing.md`.
 
 use super::{Outcome, Reason, parse_retry_after};
 use tachometer_engine::runtime::unix_now;

@@ -48,7 +48,7 @@ fn errors_suggest_similar_names() {
 fn the_manual_lists_all_functions() {
     run_isolated(|| {
         Language { experimental: true, ..Language::default() }.apply();
-        let manual = include_str!("../../../../docs/promql.md");
+        let manual = include_str!("../../../../docs/monitoring/history.md");
         let (table, _) =
             manual.split_once("| aggregations").expect("the table has a row for aggregations");
         // Function names are in backticks. `le` is in backticks too, but it is a label.

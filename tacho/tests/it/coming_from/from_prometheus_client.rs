@@ -1,4 +1,4 @@
-//! Generated from docs/coming-from.md by `the_guides_ports_are_tests`.
+//! Generated from docs/start/migrating.md by `the_guides_ports_are_tests`.
 
 use std::time::Duration;
 use tachometer::{Buckets, ClientLibrary, Engine, Listener, Metrics as _, Registry};

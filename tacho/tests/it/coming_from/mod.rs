@@ -1,4 +1,4 @@
-//! Compares the ports in docs/coming-from.md with the crates that they replace.
+//! Compares the ports in docs/start/migrating.md with the crates that they replace.
 //!
 //! tests/readme.rs generates each `from_…` module from the page. This file has the originals, which
 //! run the same workloads.

@@ -11,12 +11,9 @@ const MANIFESTS: [&str; 3] = ["[patch.", "[dependencies]", "[dev-dependencies]"]
 const TIME_TO_PAGE: f64 = 45.0;
 
 fn examples() -> BTreeSet<String> {
-    let mut pages = vec![Path::new(ROOT).join("README.md")];
-    pages.extend(fs::read_dir(Path::new(ROOT).join("docs")).unwrap().map(|it| it.unwrap().path()));
-    pages.retain(|path| path.extension().is_some_and(|extension| extension == "md"));
     let mut examples = BTreeSet::new();
-    for page in pages {
-        for rest in fs::read_to_string(page).unwrap().split("```toml\n").skip(1) {
+    for (_, text) in test_support::manual::pages(Path::new(ROOT)) {
+        for rest in text.split("```toml\n").skip(1) {
             let (example, _) = rest.split_once("```").unwrap();
             if !MANIFESTS.iter().any(|start| example.starts_with(start)) {
                 examples.insert(example.to_owned());

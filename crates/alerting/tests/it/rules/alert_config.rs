@@ -1,5 +1,5 @@
 //! The alerts of an `AlertConfig` read the standard series of `tachometer::catalogue`, fire when
-//! the matching fault is injected, and agree with `docs/alerts.md`.
+//! the matching fault is injected, and agree with `docs/monitoring/alerts.md`.
 
 use super::lab::Lab;
 use super::oracle;
@@ -13,7 +13,8 @@ use test_support::generated::assert_up_to_date;
 use test_support::manual_engine;
 
 fn document() -> String {
-    std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/alerts.md")).unwrap()
+    std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/monitoring/alerts.md"))
+        .unwrap()
 }
 
 /// A HotStuff-2 configuration in which all 13 thresholds are set.

@@ -217,7 +217,7 @@ fn a_fault_that_keeps_returning_is_one_page() {
 
 #[test]
 fn the_manual_prints_the_whole_rule_and_it_is_short() {
-    let manual = include_str!("../../../../../docs/clients.md");
+    let manual = include_str!("../../../../../docs/consensus/paging.md");
     let (_, rest) = manual.split_once("```yaml").unwrap();
     let (rules, _) = rest.split_once("```").unwrap();
     let nodes = "instance, exported_instance, pod, host, rack, zone, replica, node_id, node";
