@@ -116,9 +116,9 @@ pub struct SharedCensus {
     not_send: PhantomData<*const ()>,
 }
 
-/// Makes the calling thread's [reviews of cohorts](crate::cohorts) share one census. They may miss
-/// the requests that begin after this call, so a caller that learns of such a request must review
-/// again in the next snapshot.
+/// Makes the calling thread's [reviews of cohorts](crate::cohorts) and its
+/// [searches for references](crate::refs::SlotRef::exists) share one census. They may miss what
+/// begins after this call, so a caller that learns of that must look again in the next snapshot.
 pub fn share() -> SharedCensus {
     SharedCensus { outer: replace_shared(Some(Census::begin())), not_send: PhantomData }
 }
@@ -131,12 +131,13 @@ impl Drop for SharedCensus {
 
 /// Calls `count` with the thread's shared census, or else with a new one.
 #[inline]
-pub(crate) fn with_shared(count: impl FnOnce(&mut Census)) {
+pub(crate) fn with_shared<T>(count: impl FnOnce(&mut Census) -> T) -> T {
     let shared = replace_shared(None);
     let is_shared = shared.is_some();
     let mut census = shared.unwrap_or_else(Census::begin);
-    count(&mut census);
+    let result = count(&mut census);
     if is_shared {
         replace_shared(Some(census));
     }
+    result
 }

@@ -7,7 +7,8 @@ use crate::buffer::buckets::Scheme;
 use crate::epoch::EpochCell;
 use crate::histogram::{Shape, Splits};
 use crate::limits::{MANY_HISTOGRAMS, MAX_HISTOGRAMS};
-use crate::ref_tables::RefTables;
+use crate::ref_table::RefTable;
+use crate::roster::Roster;
 use crate::shard::{Shard, Shards};
 use crate::shared::{ShardlessWriters, Shared, Statistic};
 use crate::sizes;
@@ -38,7 +39,10 @@ const MAX_PRECOMMITTED_POOL_BYTES: usize =
 pub(crate) struct Domain {
     pub(crate) epoch: CachePadded<EpochCell>,
     pub(crate) shards: Shards,
-    pub(crate) ref_tables: RefTables,
+    /// The shards that may hold updates.
+    pub(crate) used_shards: Roster<Shard>,
+    /// The tables that may have references.
+    pub(crate) ref_tables: Roster<RefTable>,
     /// See [`last_freed_batch`](crate::retired::last_freed_batch).
     pub(crate) freed_batch: AtomicU64,
     pub(crate) shardless: CachePadded<ShardlessWriters>,
@@ -63,7 +67,8 @@ macro_rules! empty_domain {
         Domain {
             epoch: CachePadded::new(EpochCell(AtomicU64::new(0))),
             shards: Shards(AtomicPtr::new(null_mut())),
-            ref_tables: RefTables::new(),
+            used_shards: Roster::new(),
+            ref_tables: Roster::new(),
             freed_batch: AtomicU64::new(0),
             shardless: CachePadded::new(ShardlessWriters([AtomicU64::new(0), AtomicU64::new(0)])),
             shared: AtomicPtr::new(null_mut()),
@@ -138,6 +143,7 @@ impl Domain {
             }
             Some(shard)
         })?;
+        self.used_shards.add(shard.index, shard);
         // Pairs with the fence in `commit_slots`: either `commit_slots` finds this shard in the
         // list, or this thread sees the new slot counts.
         fence(Ordering::SeqCst);

@@ -2,7 +2,7 @@
 //! recorded. It is used by `tachometer-engine`; applications use the crate `tachometer`.
 //!
 //! Each of these modules depends only on those before it in the list: `platform`, [`sync`],
-//! [`histogram`], `storage`, `buffer`, `staging`, `ref_table`, `ref_tables`, `shard`, `shared`,
+//! [`histogram`], `storage`, `buffer`, `staging`, `roster`, `ref_table`, `shard`, `shared`,
 //! [`sizes`], `domain`, [`bell`], [`record`], [`slots`], [`census`], [`refs`], [`cohorts`],
 //! [`table`], [`cut`], [`locks`].
 //! Under `--cfg tachometer_loom` the atomics are loom's, and `loom-tests` explores this code.
@@ -126,10 +126,10 @@ pub mod probe;
 pub mod publish;
 pub mod record;
 mod ref_table;
-mod ref_tables;
 pub mod refs;
 mod retired;
 pub mod ring;
+mod roster;
 pub mod running;
 mod shard;
 mod shared;

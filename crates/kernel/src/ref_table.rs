@@ -27,6 +27,7 @@
 //!   load of `taken` that includes them also makes their key visible.
 
 use crate::limits::MAX_THREAD_REFS;
+use crate::roster::{Part, Roster};
 use crate::storage::ArenaPtr;
 use crate::sync::weaken::{Site, is_weakened, order};
 use crate::sync::{AtomicU32, AtomicU64, Ordering};
@@ -115,7 +116,7 @@ pub(crate) struct RefTable {
     /// Accessed only once the table has been opened, which is after they are committed.
     words: ArenaPtr,
     /// One while a thread may take references in the table, and otherwise zero. Only the owner of
-    /// the shard writes it. See [`ref_tables`](crate::ref_tables).
+    /// the shard writes it. See [`roster`](crate::roster).
     is_open: AtomicU32,
 }
 
@@ -131,14 +132,8 @@ impl RefTable {
         self.is_open.load(Ordering::Relaxed) != 0
     }
 
-    /// Whether no thread uses the table. Any thread may ask.
-    pub(crate) fn is_closed(&self) -> bool {
-        // Acquire: pairs with `close`.
-        self.is_open.load(Ordering::Acquire) == 0
-    }
-
     pub(crate) fn open(&self) {
-        // Relaxed: `RefTables::add` publishes it.
+        // Relaxed: `Roster::add` publishes it.
         self.is_open.store(1, Ordering::Relaxed);
     }
 
@@ -218,5 +213,25 @@ impl RefTable {
             let key = entry.key().load(Ordering::Acquire);
             (key != 0 && entry.count(key) > 0).then_some((key, entry))
         })
+    }
+}
+
+impl Part for RefTable {
+    fn is_closed(&self) -> bool {
+        // Acquire: pairs with `close`.
+        self.is_open.load(Ordering::Acquire) == 0
+    }
+
+    fn is_empty(&self) -> bool {
+        self.busy_entries().next().is_none()
+    }
+}
+
+impl Roster<RefTable> {
+    /// Returns the number of references to `key`, in time proportional to the listed tables.
+    pub(crate) fn count(&self, key: u64) -> u64 {
+        let mut count = 0;
+        self.for_each(|_, table| count += table.count(key));
+        count
     }
 }

@@ -22,7 +22,7 @@
 //! A signal handler that interrupts a change of its thread's table does not use that table. A
 //! forked child inherits the tables, and never frees what the parent's other threads referred to.
 
-use crate::census::Census;
+use crate::census::{self, Census};
 use crate::domain::domain;
 use crate::record::{list_ref_table, with_ref_table};
 use crate::ref_table::Entry;
@@ -135,11 +135,12 @@ impl SlotRef {
     }
 
     /// Whether `slot` has a reference. This includes each one that was taken through a handle whose
-    /// drop the caller has seen, even by a relaxed load.
+    /// drop the caller has seen, even by a relaxed load. While the thread [shares](census::share) a
+    /// census, the reference must also be older than that.
     pub fn exists(slot: Slot) -> bool {
         // Acquire: pairs with the release by which an `Arc` is dropped.
         fence(Ordering::Acquire);
-        domain().ref_tables.count(slot.key()) > 0
+        census::with_shared(|census| census.count(slot.key()) > 0)
     }
 
     /// Whether any slot of a retired range has a reference. `census` must have begun after the

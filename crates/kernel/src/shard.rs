@@ -9,6 +9,7 @@
 
 use crate::buffer::scalars;
 use crate::ref_table::{RefTable, TABLE_BYTES};
+use crate::roster::Part;
 use crate::staging::Staging;
 use crate::storage::ArenaPtr;
 use crate::storage::arena::{Arena, Plan};
@@ -36,6 +37,9 @@ pub(crate) struct Shard {
     pub(crate) arena: Arena,
     /// One word for each histogram, in which its sampled timers keep their state.
     pub(crate) sampling: ArenaPtr,
+    /// Whether any word of `sampling` was ever used. Relaxed: a use happens before the histogram's
+    /// slot is retired.
+    has_sampled: AtomicBool,
     /// The shard's position in the order of creation.
     pub(crate) index: usize,
     /// The next shard in the list, which was created just before this one.
@@ -144,6 +148,17 @@ impl Shard {
         }
     }
 
+    /// Returns the sampling state of the histogram in `slot`, for the shard's owner.
+    #[inline]
+    pub(crate) fn sampling_word(&self, slot: usize) -> Option<&'static AtomicU64> {
+        self.has_sampled.store(true, Ordering::Relaxed);
+        (slot < self.arena.committed_histograms()).then(|| self.sampling.word(8 * slot))
+    }
+
+    pub(crate) fn has_sampled(&self) -> bool {
+        self.has_sampled.load(Ordering::Relaxed)
+    }
+
     /// Clears the sampling state of a histogram that no thread uses any more.
     pub(crate) fn reset_sampling(&self, slot: usize) {
         if slot < self.arena.committed_histograms() {
@@ -194,6 +209,17 @@ impl Shard {
     }
 }
 
+impl Part for Shard {
+    fn is_closed(&self) -> bool {
+        // Acquire: pairs with `release`.
+        self.owner.load(Ordering::Acquire) == NO_OWNER
+    }
+
+    fn is_empty(&self) -> bool {
+        self.stamp(0) == FREE && self.stamp(1) == FREE
+    }
+}
+
 /// Sends all further updates of a buffer to the slow path.
 pub(crate) fn close_gates(buffer: ArenaPtr) {
     for gate in [SCALAR_GATE, GAUGE_GATE, HISTOGRAM_GATE] {
@@ -214,6 +240,7 @@ impl Shards {
         }
         let shard = Arena::create(plan, |arena| Shard {
             sampling: arena.column(0),
+            has_sampled: AtomicBool::new(false),
             staging: Staging::new(&arena),
             ref_table: RefTable::new(arena.inherited::<TABLE_BYTES>()),
             arena,

@@ -5,10 +5,10 @@
 
 use crate::{models, mutation_tests};
 use loom_tests::Kind::Counter;
-use loom_tests::Start::{self, Idle, Shardless, Warm};
-use loom_tests::{Message, Process, SCALARS, Thread, assert_reachable, close, finish};
+use loom_tests::Start::{self, Cold, Idle, Shardless, Warm};
+use loom_tests::{Message, Process, SCALARS, Series, Thread, assert_reachable, close, finish};
 use tachometer_kernel::cut::{Buffers, Cut, latest};
-use tachometer_kernel::record::apply_shared;
+use tachometer_kernel::record::{apply_shared, end_thread};
 
 /// A thread makes two updates while the counter is read before and after a cut.
 fn around_a_cut(start: Start, cut: fn(&mut Process) -> Cut) {
@@ -78,6 +78,46 @@ fn sparse(start: Start) {
     process.assert_totals(&[(dense, 2), (sparse, 1)]);
 }
 
+/// Returns a process whose only shard has no owner, and holds one increment of the counter.
+fn with_ended_thread() -> (Process, Series) {
+    let (mut process, [counter]) = Process::new(SCALARS, [Counter]);
+    Thread::new(&mut process, Cold).run(|| {
+        counter.increment();
+        end_thread();
+    });
+    (process, counter)
+}
+
+/// A thread takes over the shard of one that has ended, and leaves an update in it, while a cut
+/// removes that shard from the roster.
+fn shard_is_taken_over() {
+    let (mut process, counter) = with_ended_thread();
+    let thread = Thread::new(&mut process, Cold);
+    process.cut();
+    let thread = thread.spawn(move || {
+        counter.increment();
+        end_thread();
+    });
+    let cutter = loom::thread::spawn(move || {
+        process.cut();
+        process
+    });
+    let process = cutter.join().unwrap();
+    thread.join().unwrap();
+    assert_eq!(process.latest(counter), 2, "an update is missing or doubled");
+}
+
+/// A thread reads a counter while cuts drain the shard of an ended thread, and then remove it from
+/// the roster.
+fn shard_is_removed() {
+    let (mut process, counter) = with_ended_thread();
+    let slot = counter.slot as usize;
+    let reader = loom::thread::spawn(move || latest(slot..slot + 1, Buffers::All));
+    process.cut();
+    process.cut();
+    assert_eq!(reader.join().unwrap(), 1, "an update is missing or doubled");
+}
+
 // Each entry has the name of the test, the maximum number of preemptions, and the model.
 models! {
     a_read_is_exact_while_a_buffer_is_drained: 3, during_a_cut(Warm);
@@ -87,6 +127,8 @@ models! {
     reads_are_current_around_an_incomplete_cut: 2, around_a_cut(Warm, Process::cut_without_waiting);
     reads_include_the_slow_path: 1, around_a_cut(Idle, Process::cut_without_waiting);
     reads_include_a_shardless_writer: 2, around_a_cut(Shardless, Process::cut_without_waiting);
+    a_read_visits_a_shard_that_is_taken_over: 2, shard_is_taken_over();
+    a_read_is_exact_while_a_shard_is_removed: 2, shard_is_removed();
     reads_include_a_staged_group_once_it_closes: 2, staged();
 }
 
@@ -94,5 +136,6 @@ models! {
 // part of the expected failure message, the maximum number of preemptions, and the model.
 mutation_tests! {
     fails_without_rechecking_the_version: ReadVersion, "missing or doubled", 2, during_a_cut(Warm);
+    fails_if_a_shard_is_removed_although_taken_over: RosterChecking, "missing", 2, shard_is_taken_over();
     fails_if_undrained_buffers_are_not_read: EarlierBuffers, "missing", 2, staged();
 }

@@ -325,10 +325,10 @@ mutation_tests! {
     fails_if_a_cohort_ends_before_a_cut: CohortBatch, "is hidden", 2, hanging_request(Warm, false);
     fails_if_an_old_census_ends_a_cohort: CensusBatch, "is hidden", 2, hanging_request(Warm, true);
     fails_if_a_freed_batch_is_relaxed: BatchFreed, "is hidden", 1, review_races_with_cut();
-    fails_if_a_listing_is_relaxed: RefListing, "miscounted", 2, table_is_taken_over();
+    fails_if_a_listing_is_relaxed: RosterListing, "miscounted", 2, table_is_taken_over();
     fails_if_closing_a_table_is_relaxed: RefClose, "miscounted", 2, table_is_taken_over();
-    fails_if_a_table_is_removed_although_listed_again: RefChecking, "miscounted", 2, table_is_taken_over();
-    fails_if_a_removal_is_relaxed: RefRemoval, RACE, 2, table_is_removed();
+    fails_if_a_table_is_removed_although_listed_again: RosterChecking, "miscounted", 2, table_is_taken_over();
+    fails_if_a_removal_is_relaxed: RosterRemoval, RACE, 2, table_is_removed();
     fails_if_an_orphan_is_freed: RefKeepsValue, RACE, 3, owner_goes_first(End::Here);
     fails_if_a_drop_is_relaxed: RefDropHere, RACE, 3, owner_goes_first(End::Here);
     fails_if_a_drop_elsewhere_is_relaxed: RefDropElsewhere, RACE, 3, owner_goes_first(End::Elsewhere);

@@ -19,12 +19,16 @@ use super::{Registry, RegistryInner, SlotGuard, checked_labels};
 use crate::Kind;
 use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Weak;
-use tachometer_kernel::locks;
+use tachometer_kernel::{census, locks};
 use tachometer_model::layout::Labels;
 
 impl RegistryInner {
     /// Removes idle series. Called during each snapshot, after it has collected the updates.
     pub(crate) fn expire(&self, context: &SweepContext<'_>) {
+        // The series share one search for timers. A timer that it misses has begun during this
+        // sweep. Its handle is older than the last sweep, or comes from a newer lookup, and
+        // either keeps the series until the next sweep.
+        let _census = census::share();
         self.for_each_due_family(|family| family.sweep(context));
         self.visit_in_chunks(
             |tables| &mut tables.sweepers,

@@ -185,6 +185,7 @@ impl Cutter {
     /// Brings the totals up to date with every update that has ended. `timeout` is how long to wait
     /// for a stuck thread.
     pub fn cut(&mut self, timeout: Duration) -> Cut {
+        domain().used_shards.remove_unused();
         domain().ref_tables.remove_unused();
         self.collect_retired();
         if !(is_weakened(Site::RollBack) && self.cuts() > 0) {
@@ -422,13 +423,17 @@ impl Cutter {
     /// Resets the totals of the retired slots, and moves the slots to `recycled`.
     fn recycle(&mut self) {
         let Some(shared) = domain().shared() else { return };
+        if self.retired.slots.is_empty() {
+            return;
+        }
+        let sampling_shards = Vec::from_iter(domain().shards.iter().filter(|it| it.has_sampled()));
         for RetiredRange { range, .. } in self.retired.slots.drain(..) {
             for slot in range.slot..range.slot + range.len {
                 match range.class {
                     Class::Scalar => self.scalars.reset(shared, slot),
                     Class::Histogram(_) => {
                         self.histograms.reset(slot);
-                        domain().shards.iter().for_each(|shard| shard.reset_sampling(slot));
+                        sampling_shards.iter().for_each(|shard| shard.reset_sampling(slot));
                     }
                 }
             }

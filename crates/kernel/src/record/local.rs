@@ -295,8 +295,7 @@ pub fn end_thread() {
 #[inline]
 pub fn sampling_word(slot: u32) -> Option<&'static AtomicU64> {
     let Ownership::Owns(shard) = LOCAL.with(|local| local.ownership.get()) else { return None };
-    let slot = slot as usize;
-    (slot < shard.arena.committed_histograms()).then(|| shard.sampling.word(8 * slot))
+    shard.sampling_word(slot as usize)
 }
 
 /// Calls `change` with the thread's table of references. Returns `None` instead if the thread has

@@ -34,10 +34,11 @@ pub(crate) fn list_ref_table() -> Option<&'static RefTable> {
         local.without_reentry(|| {
             let shard = local.get_or_acquire_shard()?;
             if !shard.ref_table.is_open() {
-                let is_committed = domain().ref_tables.table(shard.index).is_some();
+                let is_committed = domain().ref_tables.get(shard.index).is_some();
                 if !(is_committed || shard.arena.commit_inherited(TABLE_BYTES)) {
                     return None;
                 }
+                shard.ref_table.open();
                 domain().ref_tables.add(shard.index, &shard.ref_table);
             }
             Some(&shard.ref_table)

@@ -137,14 +137,14 @@ pub enum Site {
     RefAfterLookup,
     /// Keeping a value that has a reference when its owner is dropped.
     RefKeepsValue,
-    /// The release by which a thread lists its table of references.
-    RefListing,
+    /// The release by which a thread lists a part of its shard in a roster.
+    RosterListing,
     /// The release by which a thread closes its table of references.
     RefClose,
-    /// Keeping a table that a thread has listed again while a cut checked it.
-    RefChecking,
-    /// The release by which a cut removes a table from the list.
-    RefRemoval,
+    /// Keeping a part that a thread has listed again while a cut checked it.
+    RosterChecking,
+    /// The release by which a cut removes a part from a roster.
+    RosterRemoval,
     /// The release by which a cut reports that it has freed a batch of retired memory.
     BatchFreed,
     /// Ending a cohort only by a census that began after its batch was freed.

@@ -46,3 +46,27 @@ fn a_read_of_any_range_equals_the_sum_of_its_updates() {
         assert!(!(first..first + LEN).any(|slot| locks::cutter().is_pending(slot)));
     });
 }
+
+/// Threads end and take over each other's shards, while cuts remove shards from the roster.
+#[test]
+fn a_read_is_exact_while_threads_come_and_go_and_then_skips_their_shards() {
+    in_new_process(|| {
+        let slot = allocate(Class::Scalar, 1);
+        let read = move || latest(slot as usize..slot as usize + 1, Buffers::All);
+        let spawner = thread::spawn(move || {
+            for round in 1..=300 {
+                let threads = [(); 3].map(|()| thread::spawn(move || add(slot, 1)));
+                threads.into_iter().for_each(|thread| thread.join().unwrap());
+                assert_eq!(read(), 3 * round);
+            }
+        });
+        while !spawner.is_finished() {
+            cut();
+            thread::yield_now();
+        }
+        spawner.join().unwrap();
+        _ = (cut(), cut());
+        domain().used_shards.for_each(|index, _| panic!("shard {index} is still visited"));
+        assert_eq!(read(), 900);
+    });
+}
