@@ -5,8 +5,14 @@
 //! two signs:
 //!
 //! - The total has *fallen*: it is over a tenth too low. An overtaken reading is usually close.
-//! - The same thread reports a fallen total again, with no other total in between. It has read that
-//!   one after the highest was known, so it was not overtaken.
+//! - Another fallen total follows, with no other total in between, and was *read later* than the
+//!   first was reported. So it was not overtaken.
+//!
+//! Likewise, a total from before a reset can arrive after it, and would be counted again. So after
+//! a reset, only the totals that were read later count.
+//!
+//! A total was read later than a [`Moment`] if its thread has reported another since then, or if
+//! [`MAX_DELAY`] has passed.
 //!
 //! Only a counter whose total has fallen has a [`Source`]. For any other, the count is the highest
 //! total so far.
@@ -14,9 +20,11 @@
 use super::read::current_total;
 use crate::logging::warn_once;
 use crate::registry::{Registration, SlotGuard};
+use crate::time::timer_clock::TimerInstant;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
+use std::time::Duration;
 use tachometer_kernel::locks::forks;
 use tachometer_kernel::sync::fork_lock::ForkLock;
 use tachometer_kernel::sync::reentrancy::{Busy, BusyMutexGuard};
@@ -28,7 +36,10 @@ static SOURCES: ForkLock<Sources> = ForkLock::new(Sources::new());
 /// under the lock, and a call that misses a concurrent change only leaves its total to the next.
 static HAS_SOURCE: AtomicU64 = AtomicU64::new(0);
 
-/// The number of threads that a [`Source`] remembers.
+/// The longest time that is expected between the reading of a total and its report.
+const MAX_DELAY: Duration = Duration::from_secs(10);
+
+/// The number of threads that a [`Moment`] remembers.
 const MAX_WITNESSES: usize = 1_024;
 
 #[derive(Debug)]
@@ -47,8 +58,30 @@ struct Source {
     forks: u64,
     /// The count at the last reset.
     base: u64,
-    /// The threads that have reported a fallen total since the last other total.
+    /// The first fallen total since the last other total.
+    fall: Option<Moment>,
+    /// The fall that turned out to be the last reset.
+    reset: Option<Moment>,
+}
+
+/// The report of a total.
+#[derive(Debug)]
+struct Moment {
+    time: TimerInstant,
+    /// The threads that have reported since then.
     witnesses: Vec<usize>,
+}
+
+impl Moment {
+    /// Notes that `thread` reports a total. Returns `true` if it has read that after this moment.
+    fn precedes_reading(&mut self, thread: usize, now: TimerInstant) -> bool {
+        if now.duration_since(self.time) >= MAX_DELAY || self.witnesses.contains(&thread) {
+            return true;
+        }
+        self.witnesses.truncate(MAX_WITNESSES - 1);
+        self.witnesses.push(thread);
+        false
+    }
 }
 
 /// Implements [`Counter::advance_to`](crate::Counter::advance_to) for the counter in `slot`.
@@ -74,16 +107,19 @@ pub(crate) fn advance(
         warn_of_overflow(guard);
         return true;
     }
+    // An installed clock is the application's code, which must not run under the lock.
+    let now = needs_source(slot, total, count).then(TimerInstant::now);
     let Some(mut sources) = SOURCES.try_lock().or_else(wait_for_sources) else { return true };
     // Relaxed: the lock orders this load after each store.
     let latest_raises = RAISES.load(Ordering::Relaxed);
     if latest_raises != raises {
         count = current_total(slot);
     }
-    let is_added = try_add(if needs_source(slot, total, count) {
-        sources.of(slot, guard).increase(total, count, thread_id())
-    } else {
-        total.saturating_sub(count)
+    let is_added = try_add(match now {
+        Some(now) => sources.of(slot, guard).increase(total, count, thread_id(), now),
+        // Another thread has overtaken this one, so the total is left to the next call.
+        None if needs_source(slot, total, count) => 0,
+        None => total.saturating_sub(count),
     });
     RAISES.store(latest_raises + 1, Ordering::Release);
     is_added
@@ -146,7 +182,7 @@ impl Sources {
         HAS_SOURCE.fetch_or(bit_of(slot), Ordering::Relaxed);
         let create = || {
             let owner = guard.and_then(|guard| guard.owner_of(slot as usize)).map(Arc::downgrade);
-            Source { owner, forks: forks(), base: 0, witnesses: Vec::new() }
+            Source { owner, forks: forks(), base: 0, fall: None, reset: None }
         };
         let source = self.by_slot.entry(slot).or_insert_with(create);
         if !source.is_current() {
@@ -163,18 +199,20 @@ impl Source {
     }
 
     /// Returns what to add to the counter, which is at `count`, when `thread` reports `total`.
-    fn increase(&mut self, total: u64, count: u64, thread: usize) -> u64 {
-        let highest = count.wrapping_sub(self.base);
-        if !has_fallen(total, highest) {
-            self.witnesses.clear();
-            return total.saturating_sub(highest);
-        }
-        if !self.witnesses.contains(&thread) {
-            self.witnesses.truncate(MAX_WITNESSES - 1);
-            self.witnesses.push(thread);
+    fn increase(&mut self, total: u64, count: u64, thread: usize, now: TimerInstant) -> u64 {
+        if self.reset.as_mut().is_some_and(|reset| !reset.precedes_reading(thread, now)) {
             return 0;
         }
-        self.witnesses.clear();
+        let highest = count.wrapping_sub(self.base);
+        if !has_fallen(total, highest) {
+            self.fall = None;
+            return total.saturating_sub(highest);
+        }
+        let fall = self.fall.get_or_insert(Moment { time: now, witnesses: Vec::new() });
+        if !fall.precedes_reading(thread, now) {
+            return 0;
+        }
+        self.reset = self.fall.take();
         self.base = count;
         total
     }
@@ -190,18 +228,33 @@ mod tests {
     #[test]
     fn a_fall_is_a_reset_once_a_thread_repeats_it() {
         let increases = |readings: &[(usize, u64)]| {
-            let mut source = Source { owner: None, forks: 0, base: 0, witnesses: Vec::new() };
-            let mut count = 1_000;
+            let mut source = Source { owner: None, forks: 0, base: 0, fall: None, reset: None };
+            let (mut count, now) = (1_000, TimerInstant::now());
             for &(thread, total) in readings {
-                count += source.increase(total, count, thread);
+                count += source.increase(total, count, thread, now);
             }
             count - 1_000
         };
         assert_eq!(increases(&[(0, 5), (1, 6), (2, 7), (0, 1_001), (1, 8)]), 1);
         assert_eq!(increases(&[(0, 5), (1, 6), (0, 7), (1, 9)]), 9);
+        // Threads 1 and 2 have read their totals before the reset.
+        assert_eq!(increases(&[(0, 5), (0, 6), (1, 1_000), (2, 500), (0, 7), (1, 8)]), 8);
         // Any number of threads can have been overtaken at once.
         let overtaken = Vec::from_iter((0..2 * MAX_WITNESSES).map(|thread| (thread, 5)));
         assert_eq!(increases(&overtaken), 0);
+    }
+
+    #[test]
+    fn a_reset_shows_although_each_total_comes_from_another_thread() {
+        let clock = ManualClock::at(Duration::ZERO);
+        let mut source = Source { owner: None, forks: 0, base: 0, fall: None, reset: None };
+        let mut count = 1_000;
+        for thread in 1..=4 {
+            clock.advance(MAX_DELAY / 2);
+            let now = clock.drive_timers(TimerInstant::now);
+            count += source.increase(10 * thread as u64, count, thread, now);
+        }
+        assert_eq!(count, 1_040);
     }
 
     #[test]
