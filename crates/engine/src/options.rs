@@ -52,11 +52,15 @@ pub enum Encoding {
 
 /// The type of a label that is stored as a digest.
 #[derive(Clone, Copy, Eq)]
-pub struct DigestedType(pub(crate) fn() -> TypeId);
+pub struct DigestedType {
+    pub(crate) id: fn() -> TypeId,
+    /// See [`Encoding::has_few_values`].
+    pub(crate) has_few_values: bool,
+}
 
 impl PartialEq for DigestedType {
     fn eq(&self, other: &Self) -> bool {
-        self.0() == other.0()
+        (self.id)() == (other.id)()
     }
 }
 

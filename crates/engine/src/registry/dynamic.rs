@@ -345,13 +345,14 @@ impl DynamicFamily {
         access: &Access,
         hash: u64,
         values: &[Packed<'_>],
+        purpose: Purpose,
     ) -> Option<Place> {
         if let Some(member) = self.get(access, hash, values) {
             let slot = member.lease.claim()?;
             self.mark_use(member, Purpose::Update);
             return Some(member.place(slot));
         }
-        self.overflow_if_no_room(access, hash, values, Purpose::Update).map(SlotGuard::place)
+        self.overflow_if_no_room(access, hash, values, purpose).map(SlotGuard::place)
     }
 
     /// Returns the [`overflow`] storage of `values`, if that exists and they cannot become a member.
@@ -364,7 +365,9 @@ impl DynamicFamily {
     ) -> Option<&'a SlotGuard> {
         // Load the flag before the lookup, so that the lookup finds the member that made the family
         // full.
-        let has_room = !self.is_full.load(Ordering::Acquire) && self.are_valid(values);
+        let has_room = !self.is_full.load(Ordering::Acquire)
+            && self.are_valid(values)
+            && !self.has_lost_changes(hash, purpose);
         if has_room || self.has_ended() || self.get(access, hash, values).is_some() {
             return None;
         }

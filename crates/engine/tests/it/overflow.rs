@@ -115,6 +115,54 @@ fn gauges_and_totals_without_a_series_are_dropped_and_reported() {
 }
 
 #[test]
+fn a_gauge_whose_increment_was_dropped_gets_no_series_until_it_is_set() {
+    let registry = Registry::new();
+    let engine = manual_engine(&registry);
+    let metric = registry.metric("open", "Help.").keys(["id"]).limit(1);
+    let open: FamilyOf<IntGauge, u32> = metric.family_of().unwrap();
+    open.at(0).inc();
+    open.at(1).inc();
+    open.remove(0);
+    engine.refresh();
+    open.at(1).dec();
+    assert_eq!(lines(&engine), [""; 0]);
+    open.at(1).set(4);
+    open.at(1).dec();
+    assert_eq!(lines(&engine), [r#"open{id="1"} 3"#]);
+
+    open.at(2).inc();
+    open.clear();
+    engine.refresh();
+    open.at(2).add(5);
+    assert_eq!(lines(&engine), [r#"open{id="2"} 5"#]);
+}
+
+#[test]
+fn overflow_series_keep_an_optional_boolean_and_return_its_increments() {
+    let registry = Registry::new();
+    let engine = manual_engine(&registry);
+    let open: FamilyOf<UpDownCounter, (u32, Option<bool>)> =
+        by_tenant(&registry, "open", 1).family_of().unwrap();
+    for (tenant, failed) in
+        [None, Some(true), Some(true), Some(false), None].into_iter().enumerate()
+    {
+        open.at((tenant as u32, failed)).inc();
+    }
+    open.remove((0, None));
+    engine.refresh();
+    open.at((1, Some(true))).dec();
+    let mut lines = lines(&engine);
+    lines.sort();
+    let expected = [
+        r#"open{failed="false",overflow="true"} 1"#,
+        r#"open{failed="true",overflow="true"} 1"#,
+        r#"open{failed="true",tenant="1"} 0"#,
+        r#"open{overflow="true"} 1"#,
+    ];
+    assert_eq!(lines, expected);
+}
+
+#[test]
 fn the_default_limit_warns_once_and_names_the_label_with_the_most_values() {
     let stderr = isolated_stderr(|| {
         let registry = Registry::new();

@@ -221,7 +221,7 @@ impl<V: Value> Value for Option<V> {
     type Borrowed<'a> = Option<V::Borrowed<'a>>;
     type Canonical = V::Canonical;
     const NAMES: &'static [&'static str] = V::NAMES;
-    const ENCODING: Encoding = Encoding::digest::<V::Canonical>();
+    const ENCODING: Encoding = V::ENCODING.optional::<V::Canonical>();
     #[inline(always)]
     fn label_key(&self) -> Packed<'_> {
         let Some(value) = self else { return Packed::text("") };

@@ -76,7 +76,8 @@ impl SeriesTable {
                 drop(access);
                 return family.log_forgotten_removals(reservation);
             }
-            if let Some(place) = family.place_for_update(&access, hash, values) {
+            let purpose = change.purpose();
+            if let Some(place) = family.place_for_update(&access, hash, values, purpose) {
                 return change.apply_in(&access, place);
             }
             if family.has_ended() {
@@ -88,7 +89,6 @@ impl SeriesTable {
                 // Use the overflow series, which is shared by all label values that have no series.
                 return change.apply_slowly(family.overflow_with_pending_export().place());
             }
-            let purpose = change.purpose();
             let Some(guard) = family.get_or_overflow(values, format, purpose) else { return };
             family.export_pending_overflow();
             if family.is_overflow(&guard) {

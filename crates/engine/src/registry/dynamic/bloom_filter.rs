@@ -1,24 +1,28 @@
-//! Remembers which label values were counted in an [overflow series](super::overflow).
+//! Remembers which label values have found [no series](super::overflow) of their own.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// A Bloom filter that sets one bit for each inserted hash. It can have false positives, but no
 /// false negatives.
 #[derive(Debug)]
-pub(super) struct BloomFilter([AtomicU64; BloomFilter::WORDS]);
+pub(super) struct BloomFilter(Box<[AtomicU64]>);
 
 // Relaxed is enough: an update inserts its hash before it changes the overflow series, so a
 // snapshot that includes the update also sees the insertion.
 impl BloomFilter {
-    const WORDS: usize = 128;
+    /// Returns a filter with 16 bits for each series of a family that has `limit`, and at least
+    /// 8,192 bits.
+    pub(super) fn for_limit(limit: usize) -> BloomFilter {
+        BloomFilter((0..(limit / 4).max(128)).map(|_| AtomicU64::new(0)).collect())
+    }
 
-    pub(super) fn new() -> BloomFilter {
-        BloomFilter([const { AtomicU64::new(0) }; BloomFilter::WORDS])
+    pub(super) fn clear(&self) {
+        self.0.iter().for_each(|word| word.store(0, Ordering::Relaxed));
     }
 
     /// Returns the word that holds the bit for `hash`, and the mask of that bit.
     fn bit(&self, hash: u64) -> (&AtomicU64, u64) {
-        (&self.0[(hash / 64) as usize % Self::WORDS], 1 << (hash % 64))
+        (&self.0[(hash / 64) as usize % self.0.len()], 1 << (hash % 64))
     }
 
     pub(super) fn contains(&self, hash: u64) -> bool {

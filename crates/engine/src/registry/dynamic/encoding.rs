@@ -5,7 +5,8 @@ use super::key::Packed;
 use crate::Error;
 use crate::limits::MAX_LABEL_VALUE_BYTES;
 use crate::logging::{Level, log_message};
-use crate::options::Encoding;
+use crate::options::{DigestedType, Encoding};
+use std::any::TypeId;
 use std::borrow::Cow;
 use tachometer_support::sorted_map::SortedMap;
 
@@ -18,7 +19,23 @@ impl Encoding {
 
     /// Returns the encoding of a label whose keys are digests of the type `T`.
     pub const fn digest<T: 'static>() -> Encoding {
-        Encoding::Digest(crate::options::DigestedType(std::any::TypeId::of::<T>))
+        Encoding::Digest(DigestedType { id: TypeId::of::<T>, has_few_values: false })
+    }
+
+    /// Returns the encoding of an `Option<T>`, if this is the encoding of `T`.
+    pub(crate) const fn optional<T: 'static>(self) -> Encoding {
+        Encoding::Digest(DigestedType {
+            id: TypeId::of::<T>,
+            has_few_values: self.has_few_values(),
+        })
+    }
+
+    /// Whether the label is an enum or a boolean, or an `Option` of one.
+    pub(super) const fn has_few_values(self) -> bool {
+        matches!(
+            self,
+            Encoding::OneOf(..) | Encoding::Digest(DigestedType { has_few_values: true, .. })
+        )
     }
 
     pub(crate) const fn is_digest(self) -> bool {

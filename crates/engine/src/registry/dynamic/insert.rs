@@ -3,6 +3,7 @@
 use super::format::{Format, with_texts};
 use super::key::{Packed, is_key};
 use super::{DynamicFamily, Member, MemberList, MemberState, Position, hash_of};
+use crate::Kind;
 use crate::limits::MAX_LABEL_VALUE_BYTES;
 use crate::logging::{Level, log_message};
 use crate::options::Encoding;
@@ -72,7 +73,7 @@ impl DynamicFamily {
         if self.has_ended() {
             return None;
         }
-        Some(self.create_overflow(values, purpose))
+        Some(self.create_overflow(values, format, purpose))
     }
 
     /// Like [`Self::get_or_overflow`], but returns `None` instead of the overflow series.
@@ -183,7 +184,8 @@ impl DynamicFamily {
             return Some(entry.guard.clone());
         }
 
-        if self.has_digests() && texts.len() != values.len() {
+        if self.has_digests() && texts.len() != values.len() || self.has_lost_changes(hash, purpose)
+        {
             return None;
         }
         let shown = values.iter().enumerate().map(|(index, value)| match self.encoding(index) {
@@ -216,6 +218,10 @@ impl DynamicFamily {
         };
         // Without a slot, either the family is at its limit or the process has run out of slots.
         let Some(guard) = guard else {
+            if self.definition.kind == Kind::Gauge {
+                // Refusals take no lock, so the record of them must exist first.
+                self.begin_overflowing(&mut tables);
+            }
             // While there is room for aliases, only its text shows whether a value has a series.
             let may_be_alias = is_at_limit && has_room_for_key && self.has_digests();
             self.is_full.store(!may_be_alias, Ordering::Release);

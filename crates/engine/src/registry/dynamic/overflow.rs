@@ -13,14 +13,16 @@
 //! A label value that overflows at first can get a series of its own later. An up-down counter can
 //! then have an increment in an overflow series, and the matching decrement in the new series.
 //! [`DynamicFamily::balance`] moves such increments to the label value's own series during each
-//! snapshot.
+//! snapshot. A gauge's refused increment is gone, so its label values
+//! [get a series](DynamicFamily::has_lost_changes) only when the gauge is set.
 
 use super::bloom_filter::BloomFilter;
+use super::format::{Format, with_texts};
 use super::insert::{Purpose, new_series};
 use super::key::{Field, Packed, is_key, key_of};
 use super::{DynamicFamily, MemberState, hash_of};
 use crate::Kind;
-use crate::limits::{MAX_LABELS, MAX_OVERFLOW_SERIES};
+use crate::limits::{MAX_LABEL_VALUE_BYTES, MAX_LABELS, MAX_OVERFLOW_SERIES};
 use crate::options::Encoding;
 use crate::registry::allocation::Allocation;
 use crate::registry::registration::Flag;
@@ -44,8 +46,9 @@ pub(super) struct Overflowed {
     /// The number of entries in `series`. It is stored with `Release` after each insertion, so that
     /// [`DynamicFamily::find_overflow`] finds the entry that made the table full.
     len: AtomicUsize,
-    /// For up-down counters, the hashes of the label values that have overflowed.
-    hashes: Option<Box<BloomFilter>>,
+    /// For up-down counters and gauges, the hashes of the label values that have had no series to
+    /// be raised or lowered in.
+    hashes: Option<BloomFilter>,
 }
 
 #[derive(Debug)]
@@ -62,9 +65,10 @@ impl Hashed for OverflowSeries {
     }
 }
 
-/// Returns the set of labels that are enums or booleans, with one bit for each index.
+/// Returns the set of labels that are enums or booleans, also optional ones, with one bit for each
+/// index.
 pub(super) fn enum_labels(encodings: &[Encoding]) -> u32 {
-    let is_enum = |encoding: &Encoding| u32::from(matches!(encoding, Encoding::OneOf(..)));
+    let is_enum = |encoding: &Encoding| u32::from(encoding.has_few_values());
     encodings.iter().rev().fold(0, |labels, encoding| labels << 1 | is_enum(encoding))
 }
 
@@ -85,6 +89,27 @@ impl DynamicFamily {
     /// Whether label values without a series get nothing that is exported, for `purpose`.
     pub(crate) fn refuses(&self, purpose: Purpose) -> bool {
         !self.is_rejected && (self.definition.kind == Kind::Gauge || purpose == Purpose::Total)
+    }
+
+    /// Whether an update for `purpose` is refused although there may be room, because it changes a
+    /// gauge whose earlier changes were refused. The gauge would be wrong by their sum.
+    pub(super) fn has_lost_changes(&self, hash: u64, purpose: Purpose) -> bool {
+        self.definition.kind == Kind::Gauge
+            && purpose == Purpose::Update
+            && self.overflowed_hashes().is_some_and(|hashes| hashes.contains(hash))
+    }
+
+    /// Lets all gauges start from zero again, because the family was cleared.
+    pub(super) fn forget_lost_changes(&self) {
+        if self.definition.kind == Kind::Gauge
+            && let Some(hashes) = self.overflowed_hashes()
+        {
+            hashes.clear();
+        }
+    }
+
+    fn overflowed_hashes(&self) -> Option<&BloomFilter> {
+        self.overflowed.get()?.hashes.as_ref()
     }
 
     /// Returns `values` with an empty text in place of each label that is not kept. Returns `None`
@@ -144,14 +169,23 @@ impl DynamicFamily {
     }
 
     /// Like [`Self::find_overflow`], but creates the series if necessary.
-    pub(super) fn create_overflow(&self, values: &[Packed<'_>], purpose: Purpose) -> SlotGuard {
+    pub(super) fn create_overflow(
+        &self,
+        values: &[Packed<'_>],
+        format: Format<'_>,
+        purpose: Purpose,
+    ) -> SlotGuard {
         let hash = hash_of(values);
         if let Some(guard) = self.find_overflow(&Access::enter(), hash, values, purpose) {
             return guard.clone();
         }
         let mut buffer = None;
         let kept = self.kept_values(values, &mut buffer);
-        let guard = kept.and_then(|kept| self.insert_overflow(kept)).unwrap_or_else(|| {
+        let insert = |kept| match format.filter(|_| self.has_digests()) {
+            Some(format) => with_texts(format, |texts| self.insert_overflow(kept, texts)),
+            None => self.insert_overflow(kept, &[]),
+        };
+        let guard = kept.and_then(insert).unwrap_or_else(|| {
             self.export_overflow();
             self.overflow.clone()
         });
@@ -160,8 +194,8 @@ impl DynamicFamily {
     }
 
     /// Finds or creates the overflow series of the `kept` values. Returns `None` if the family has
-    /// ended, or has no room for another.
-    fn insert_overflow(&self, kept: &[Packed<'_>]) -> Option<SlotGuard> {
+    /// ended, or has no room for another. A value that is a digest needs its entry in `texts`.
+    fn insert_overflow(&self, kept: &[Packed<'_>], texts: &[String]) -> Option<SlotGuard> {
         let registry = self.scope.registry()?;
         let mut slots = locks::setup();
         let mut tables = registry.lock();
@@ -178,11 +212,16 @@ impl DynamicFamily {
             return None;
         }
 
+        let kept_labels = self.kept_labels.load(Ordering::Relaxed);
         let texts = kept.iter().enumerate().map(|(index, value)| match self.encoding(index) {
-            encoding @ Encoding::OneOf(..) => encoding.format(*value),
-            _ => value.as_text().into(),
+            encoding @ Encoding::OneOf(..) => Some(encoding.format(*value)),
+            Encoding::Digest(_) if kept_labels & 1 << index != 0 => {
+                let text = texts.get(index).filter(|text| text.len() <= MAX_LABEL_VALUE_BYTES)?;
+                Some(text.into())
+            }
+            _ => Some(value.as_text().into()),
         });
-        let texts = Vec::from_iter(texts);
+        let texts = texts.collect::<Option<Vec<_>>>()?;
         let mut pairs = self.own_labels(&texts);
         pairs.insert(pairs.partition_point(|(name, _)| *name < "overflow"), ("overflow", "true"));
         let own_labels = tables.interner.intern_pairs(&pairs);
@@ -207,7 +246,7 @@ impl DynamicFamily {
     }
 
     /// Returns the state of a family that has overflowed, and creates it on the first call.
-    fn begin_overflowing(&self, tables: &mut Tables) -> &Overflowed {
+    pub(super) fn begin_overflowing(&self, tables: &mut Tables) -> &Overflowed {
         self.overflowed.get_or_init(|| {
             let needs_balancing = self.definition.kind == Kind::UpDownCounter;
             if needs_balancing {
@@ -215,7 +254,8 @@ impl DynamicFamily {
                 let entry = families.get(self.constant_labels()).expect("it has not ended");
                 tables.overflowed_families.push(Arc::downgrade(&entry.family));
             }
-            let hashes = needs_balancing.then(|| Box::new(BloomFilter::new()));
+            let has_hashes = needs_balancing || self.definition.kind == Kind::Gauge;
+            let hashes = has_hashes.then(|| BloomFilter::for_limit(self.limit()));
             Box::new(Overflowed { series: Table::new(), len: AtomicUsize::new(0), hashes })
         })
     }
@@ -227,13 +267,14 @@ impl DynamicFamily {
             return;
         }
         tachometer_kernel::count(Statistic::OverflowSeries);
-        if self.refuses(purpose) {
-            // Relaxed: the request for a sweep publishes the flag.
-            if !self.has_refused.load(Ordering::Relaxed) {
-                self.has_refused.store(true, Ordering::Relaxed);
-                self.scope.request_sweep();
-            }
-        } else if let Some(Overflowed { hashes: Some(hashes), .. }) = self.overflowed.get() {
+        // Relaxed: the request for a sweep publishes the flag.
+        if self.refuses(purpose) && !self.has_refused.load(Ordering::Relaxed) {
+            self.has_refused.store(true, Ordering::Relaxed);
+            self.scope.request_sweep();
+        }
+        if (purpose == Purpose::Update || !self.refuses(purpose))
+            && let Some(hashes) = self.overflowed_hashes()
+        {
             hashes.insert(hash);
         }
     }
@@ -312,18 +353,16 @@ impl DynamicFamily {
         }
     }
 
-    /// Returns the slot of the overflow series that has had the updates of the member `entry`.
-    fn overflow_slot_of(&self, overflowed: &Overflowed, entry: &MemberState) -> usize {
-        let (_, labels) = entry.guard.series();
-        // A digest cannot be parsed, but is never kept either.
-        let values = self.config.label_names.iter().enumerate().map(|(index, name)| {
-            let text = labels.get(name).unwrap_or_default();
-            self.encoding(index).parse(text).unwrap_or(Packed::text(""))
-        });
-        let (values, mut buffer) = (Vec::from_iter(values), None);
-        let series = self.kept_values(&values, &mut buffer).and_then(|kept| {
-            overflowed.series.find(hash_of(kept), |series| is_key(&series.key, kept))
-        });
+    /// Returns the slot of the one of `all` overflow series that has had the updates of `entry`.
+    fn overflow_slot_of(&self, all: &[Arc<OverflowSeries>], entry: &MemberState) -> usize {
+        let kept_labels = self.kept_labels.load(Ordering::Relaxed);
+        let is_its_series = |series: &&Arc<OverflowSeries>| {
+            let (member, overflow) = (entry.guard.series().1, series.guard.series().1);
+            self.config.label_names.iter().enumerate().all(|(index, name)| {
+                overflow.get(name) == member.get(name).filter(|_| kept_labels & 1 << index != 0)
+            })
+        };
+        let series = all.iter().find(is_its_series);
         series.map_or(self.overflow.slot(), |series| series.guard.slot())
     }
 
@@ -343,7 +382,7 @@ impl DynamicFamily {
             {
                 continue;
             }
-            let overflow = self.overflow_slot_of(overflowed, entry);
+            let overflow = self.overflow_slot_of(&overflowed.series.to_vec(), entry);
             let deficit = value_of(cutter, slot).saturating_neg().min(value_of(cutter, overflow));
             if deficit > 0 {
                 cutter.transfer(overflow, slot, deficit as u64);
