@@ -103,7 +103,7 @@
 //! different thread, the snapshot does not contain the later one without the earlier one. It also
 //! contains all updates of a [`group`] or none.
 //!
-//! The guarantee does not cover summaries, peak gauges, or values that come from callbacks, other
+//! The guarantee does not cover peak gauges, or values that come from callbacks, other
 //! libraries' registries or other processes. It has further exceptions, such as messages that are
 //! sent inside a group. A thread that blocks inside a group makes snapshots incomplete.
 //! [`docs/start/concepts.md`] states the guarantee and all of its exceptions.
