@@ -101,23 +101,42 @@
 //! These cases affect only the diagnosis, and not whether an alert fires. `docs/consensus/diagnosis.md` has
 //! the causes, and the more common limits.
 //!
+//! - The cause `cpu` needs one of two kinds of evidence. Either a CPU quota throttles the process
+//!   for over 250 ms per second, for each CPU that it uses. Or its threads wait for a CPU for over
+//!   250 ms per second, and for longer than they run. Such waits must also be five times as long as
+//!   on the node's peers, or else explain the pauses of the process.
+//! - If all nodes wait for their CPUs, the cause can alternate between `cpu` and whichever
+//!   operation the waits interrupt.
+//! - If all disks stall now and then, the cause can be `unknown` between the stalls.
+//! - A follower that still responds gets the cause `network` only if its link is three times as
+//!   slow as another link of its leader, or fails three times as often. Otherwise the diagnosis
+//!   names the link, but not its faulty end.
+//! - If all links of a leader were slow for under 15 s, the follower whose link recovers last can
+//!   be named until it does. The same holds after a few seconds of errors on all links, and after
+//!   any errors if the scrapes are over 15 s apart.
+//! - The network is not blamed if a node has just restarted, stalled or missed scrapes, or if
+//!   elections are frequent.
+//! - A fleet that starts while several nodes are down does not know their Raft IDs, so it lists
+//!   each of those nodes twice: as a member, and as a target.
 //! - If all nodes get the same fault, some can be reported separately until the next scrape of the
 //!   others.
 //! - A slow or failing link has the cause `cpu` if one of its ends waits 250 ms per second for a
 //!   CPU, and longer than it runs, unless a good link shows that such waits do no harm.
 //! - A leader that has just stalled does not blame the network for trouble with all of its
 //!   followers, unless the round trips have been slow for 30 s.
-//! - If a process was paused in the last minute, its storage is not blamed for rare operations that
-//!   take up to 2.5 times as long as the pause.
+//! - A pause of a process also lengthens the log write or apply that it interrupts. So for a minute
+//!   after a pause, the storage is not blamed if its typical operation is fast, and its longest
+//!   took at most 2.5 times as long as the pause.
 //! - An operation that hangs for over 30 s on a starved node is blamed instead of the CPU.
 //! - If elections are frequent and nearly all writes fail, the cause is `overload` if healthy
 //!   storage is busy for half of the time.
-//! - If some nodes apply large, slow batches, and any others are busy applying, the load is
-//!   compared with that of the last minute without a slow batch. The cause is `overload` if it has
-//!   grown by half and the time per entry has not, and `unknown` if that time has grown too, but
-//!   less. No growth is seen if that minute is over ten minutes ago, the load rose gradually, or
-//!   over 100 replicas are read. The cause is then `unknown` if slow batches keep all nodes busy,
-//!   and otherwise `state_machine`.
+//! - A high load can make batches large, and so slow to apply, which resembles a slow state
+//!   machine. If some nodes apply large, slow batches, and any others are busy applying, the load
+//!   is compared with that of the last minute without a slow batch. The cause is `overload` if it
+//!   has grown by half and the time per entry has not, and `unknown` if that time has grown too,
+//!   but less. No growth is seen if that minute is over ten minutes ago, the load rose gradually,
+//!   or over 100 replicas are read. The cause is then `unknown` if slow batches keep all nodes
+//!   busy, and otherwise `state_machine`.
 //! - If an entry holds many writes, the time per write is compared instead. Unless the application
 //!   reports its [`Requests`], an overload then looks like a slow state machine.
 //! - With openraft, an executor that is blocked during a log write can be taken for a slow or hung

@@ -41,8 +41,17 @@ pub const REMAINDER_VALUE: &str = "(other)";
 /// place only to a group with a more urgent alert, or with a value that is over 25 % worse.
 ///
 /// A group with a firing alert always takes the place of a group whose alerts have resolved. A
-/// group that stays among the worst for 10 seconds and two exports is compared with the current
-/// ranks of the selected groups, so it does not wait for the hold time.
+/// group that is clearly worse does not wait for the hold time either. It replaces a selected group
+/// if both of these are true for 10 seconds and two exports:
+///
+/// - Its value is over 25 % worse than the selected group's current value.
+/// - It is among the worst `count` groups, or is four times as bad as the selected group.
+///
+/// A rate or a percentile covers at least 10 seconds. So a recovery of the selected groups can take
+/// up to 20 seconds, or two exports, to show in their values.
+///
+/// Without a metric to rank by, groups are ranked by their alerts and then by name, and a warning
+/// is logged. Each listener and each push target makes its own selection.
 ///
 /// # Exported series
 ///

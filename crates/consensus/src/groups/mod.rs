@@ -49,6 +49,55 @@ use tachometer_support::sync::Mutex;
 ///
 /// This works with the probes of all Raft adapters. A node must have the same Raft ID in all of its
 /// groups, and a group the same name on all nodes. Clones refer to the same groups.
+///
+/// # Which groups are promoted
+///
+/// A node sorts its troubled replicas by their kind of trouble, and by whom the trouble concerns,
+/// such as one particular follower. It promotes up to three groups of each such class, and at most
+/// 48 in all, besides the pinned ones.
+///
+/// | Trouble | The node chooses the groups |
+/// |---|---|
+/// | Failing, late or hanging requests | with the highest share of such requests |
+/// | Slow appends, applies or round trips | that were slow most often |
+/// | Frequent changes of leader | with the most changes |
+/// | Any other | with the lowest hash of their name, so that all nodes usually choose the same |
+///
+/// Replicas that were removed from their groups without being told also lack a quorum, and can take
+/// all three places for that trouble. So while it has capacity, the node promotes further replicas
+/// without a quorum: one for each node that was the last leader of any of them. A group that was
+/// lost together with its leader's node is then still named.
+///
+/// When a node reboots, its peers promote some groups when it stops, and others when it returns and
+/// catches up.
+///
+/// # When a promotion ends
+///
+/// A group stays promoted for 60 s after its trouble ends, so that its alerts can resolve. A
+/// replica that lacks a quorum does not get those 60 s, because its series would page even if a
+/// leader on another node serves the group. Suppose that a node has just promoted `orders/7` for a
+/// lost quorum, and chooses three other groups a second later. The series of `orders/7` then end at
+/// once. But a group that has been chosen for 4 s may have fired an alert, so it stays promoted
+/// while that trouble lasts.
+///
+/// `RaftOftenUnavailable`, and the gaps in service that `RaftLeaderUnstable` reports, need a minute
+/// of a group's own series. If a leader was demoted and promoted again within that minute, the time
+/// in between is not in its own counter. `raft_serving` must then also have been 0 in most of its
+/// samples.
+///
+/// # Elections and former members
+///
+/// This section applies to the adapter for tikv's `raft`.
+///
+/// A replica in an ordinary election does not count as lacking a quorum. The election stops being
+/// ordinary once no majority has answered the replica for two election timeouts, and after eight
+/// election timeouts in any case. A leader that loses its quorum gets no such time.
+///
+/// The alerts compare a node's number of replicas with the number that leaders serve for that node.
+/// A replica that was removed from its group without being told only warns, because the group's
+/// leader goes on counting it as served. The leader does so for three election timeouts after the
+/// removal, and again after each of the former member's requests for a vote. It also promotes up to
+/// 32 groups that get such requests. A former learner asks for no votes, so it counts as unserved.
 #[derive(Clone)]
 pub struct Groups {
     registry: Registry,

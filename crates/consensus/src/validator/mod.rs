@@ -60,9 +60,9 @@ const TRAILING_COMMITS: u64 = 64;
 /// A commit is overdue after 7 s, or 3 s after the view's timeout if that is later. A node has a
 /// minute for its first commit, unless it sees the others wait for a quorum after view 1.
 ///
-/// Failed views extend the time, as long as their leaders together have at most a third of the
-/// power. At most 16 views do so, and at most 6 for one leader. A view in which no quorum is seen
-/// counts as four.
+/// Each failed view moves the deadline to 3 s after the next view's timeout, as long as the leaders
+/// of the failed views together have at most a third of the power. At most 16 views do so, and at
+/// most 6 for one leader. A view in which no quorum is seen counts as four.
 ///
 /// # What counts as a miss
 ///
