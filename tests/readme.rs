@@ -1,7 +1,7 @@
-//! Checks the README and the pages under docs/. Each Rust example must be compiled, the tutorial's
-//! program must run, no example may hide a line, links must resolve, and the benchmark chart must
-//! match the raw results. Also checks the rule of CONTRIBUTING.md that keeps unit tests from being
-//! skipped.
+//! Checks the README and the pages under docs/. Each Rust example must be compiled, the programs of
+//! the README and the tutorial must run, no example may hide a line, links must resolve, and the
+//! benchmark chart must match the raw results. Also checks the rule of CONTRIBUTING.md that keeps
+//! unit tests from being skipped.
 
 #[cfg(all(feature = "openraft-0-10", feature = "raft", feature = "start"))]
 mod snippets;
@@ -24,42 +24,63 @@ fn rust_blocks(page: &str) -> impl Iterator<Item = (&str, &str)> {
     blocks.filter(|(language, _)| matches!(*language, "" | "rs") || language.starts_with("rust"))
 }
 
-/// Puts the steps together as a reader does. The result is the module `tutorial`, which runs them.
-#[test]
-fn the_tutorial_is_one_program() {
-    let page = read(Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/start/tutorial.md"));
-    let blocks = Vec::from_iter(rust_blocks(&page).map(|(_, code)| code));
-    let [record, serve, scopes, test] = blocks[..] else { panic!("{} blocks", blocks.len()) };
-    let scopes = String::from_iter(scopes.lines().flat_map(|line| ["    ", line, "\n"]));
-    let header = "//! Generated from docs/start/tutorial.md by `the_tutorial_is_one_program`.\n";
-    let mut program = [header, record, serve, test].join("\n");
-    for (old, new) in [
-        ("    // Step 4 goes here.\n", scopes.as_str()),
-        // `main` becomes a test, which listens on a free port and scrapes it after ten entries.
-        ("fn main", "#[test]\nfn main"),
-        (":9464", ":0"),
-        ("1.. {", "1..=10 {"),
-        ("    Ok(())", "    crate::assert_tutorial_is_served(&_listener);\n    Ok(())"),
-    ] {
-        assert_eq!(program.matches(old).count(), 1, "{old}");
+/// Makes each replacement in `program`, which must contain the old text exactly once.
+fn edited(mut program: String, edits: &[(&str, &str)]) -> String {
+    for (old, new) in edits {
+        assert_eq!(program.matches(old).count(), 1, "{old} in\n{program}");
         program = program.replace(old, new);
     }
-    test_support::generated::assert_up_to_date("tests/tutorial/mod.rs", &program);
+    program
 }
 
-#[cfg(all(feature = "derive", feature = "http", feature = "testing"))]
-fn assert_tutorial_is_served(listener: &tachometer::Listener) {
-    let scrape = test_support::http::client::get(listener.local_addr(), "/metrics");
-    for (series, value) in [
-        ("log_commits_total", "10"),
-        ("log_commit_index", "10"),
-        ("log_applied_index", "10"),
-        ("log_apply_seconds_count", "10"),
-        (r#"log_opens_total{group="orders"}"#, "1"),
-        (r#"log_opens_total{group="payments"}"#, "1"),
-    ] {
-        assert_eq!(scrape.value(series), Some(value), "{series} in\n{}", scrape.body);
-    }
+/// Puts the programs together as a reader does, and makes them end and listen on free ports. The
+/// module `tutorial` runs the results.
+#[test]
+fn the_first_programs_are_tests() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let generate = |name: &str, page: &str, code: &str, edits: &[(&str, &str)]| {
+        let header = format!("//! Generated from {page} by `the_first_programs_are_tests`.\n");
+        let program = edited([&header, code].join("\n"), edits);
+        test_support::generated::assert_up_to_date(&format!("tests/tutorial/{name}.rs"), &program);
+    };
+    let (public, free_port) = (("fn main", "pub fn main"), (":9464", ":0"));
+
+    let text = read(root.join("README.md"));
+    let (_, code) = rust_blocks(&text).next().unwrap();
+    let wait = "loop {\n        std::thread::park(); // keeps serving until Ctrl-C\n    }";
+    let check = "super::assert_readme_shows_the_scrape(&_listener);\n    Ok(())";
+    generate("readme", "README.md", code, &[public, free_port, (wait, check)]);
+
+    let page = "docs/start/tutorial.md";
+    let text = read(root.join(page));
+    let blocks = Vec::from_iter(rust_blocks(&text).map(|(_, code)| code));
+    let [hot_loop, service, record, serve, scopes, test] = blocks[..] else {
+        panic!("{} blocks", blocks.len())
+    };
+
+    let check = "super::assert_slow_steps_are_seen(&snapshot, p99);\n    Ok(())";
+    generate("hot_loop", page, hot_loop, &[public, ("Ok(())", check)]);
+
+    let check = "let address = socket.local_addr()?;
+        tokio::spawn(async { axum::serve(socket, app).await });
+        check(address, &_listener);";
+    let edits = [
+        ("fn main()", "pub fn main(check: super::Check)"),
+        free_port,
+        (":8080", ":0"),
+        ("axum::serve(socket, app).await?;", check),
+    ];
+    generate("service", page, service, &edits);
+
+    let scopes = String::from_iter(scopes.lines().flat_map(|line| ["    ", line, "\n"]));
+    let edits = [
+        public,
+        free_port,
+        ("    // The scopes go here.\n", scopes.as_str()),
+        ("1.. {", "1..=10 {"),
+        ("Ok(())", "super::assert_ten_entries_are_served(&_listener);\n    Ok(())"),
+    ];
+    generate("consensus", page, &[record, serve, test].join("\n"), &edits);
 }
 
 /// Makes each port in the guide a test of `tacho`, which compares it with the original crate.
@@ -72,24 +93,21 @@ fn the_guides_ports_are_tests() {
         let name = library.trim_matches('`').replace('-', "_");
         let header =
             "//! Generated from docs/start/migrating.md by `the_guides_ports_are_tests`.\n";
-        let mut program = [header, code].join("\n");
         let check = format!("    super::assert_same_series(&super::{name}_scrape(), &_listener);");
-        for (old, new) in [
+        let edits = [
             ("fn main", "#[test]\nfn main"),
             (":9464", ":0"),
             (".start()", ".own_metrics(false).start()"),
             ("    Ok(())", &format!("{check}\n    Ok(())")),
-        ] {
-            assert_eq!(program.matches(old).count(), 1, "{old} in the port from {library}");
-            program = program.replace(old, new);
-        }
+        ];
+        let program = edited([header, code].join("\n"), &edits);
         let path = format!("tacho/tests/it/coming_from/from_{name}.rs");
         test_support::generated::assert_up_to_date(&path, &program);
     }
 }
 
 #[test]
-fn each_introduction_has_the_same_table_of_types() {
+fn the_manual_and_the_front_page_have_the_same_table_of_types() {
     let table_in = |file: &str| {
         let text = read(Path::new(env!("CARGO_MANIFEST_DIR")).join(file));
         // The crate's front page is a comment, and links to the types.
@@ -97,11 +115,9 @@ fn each_introduction_has_the_same_table_of_types() {
         let rows = text.lines().skip_while(|line| *line != "| To | Use |");
         Vec::from_iter(rows.take_while(|line| line.starts_with('|')).map(str::to_owned))
     };
-    let table = table_in("README.md");
+    let table = table_in("docs/start/concepts.md");
     assert!(table.iter().any(|row| row.contains("`FamilyOf`")), "{table:#?}");
-    for file in ["docs/start/tutorial.md", "docs/start/concepts.md", "src/lib.rs"] {
-        assert_eq!(table_in(file), table, "{file}");
-    }
+    assert_eq!(table_in("src/lib.rs"), table);
 }
 
 /// rustdoc hides a line that starts with `# `, but Markdown shows it, and it is not Rust.
