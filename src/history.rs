@@ -137,6 +137,24 @@
 //! Shortened retention, refused series and failed writes are logged when they start and end, and
 //! appear in health reports.
 //!
+//! With rules, a full history gives up its data in this order:
+//!
+//! 1. The oldest samples, beginning with the coarsest tier. Samples that a rule still reads are
+//!    kept.
+//! 2. Series that have ended. Even before the history is full, ended series that no rule reads may
+//!    use only a quarter of the memory. Dropping those is only counted, not logged.
+//! 3. Series that no rule reads.
+//! 4. Samples that are over a minute old, unless a critical alert reads them.
+//! 5. Series that only the diagnosis reads, then those that only non-critical rules read, and then
+//!    ended ones.
+//! 6. What critical alerts read, directly or through recording rules. This fires `HistoryTooSmall`.
+//!
+//! Without critical alerts, all samples are dropped before any series that a rule reads. A new
+//! series that a rule or the diagnosis reads replaces one that comes earlier in this list.
+//!
+//! The slowest operations use at most an eighth of the limit, and beyond that the oldest are
+//! dropped. For each metric and step, the finest tier keeps 8 of them, and a coarser tier 4.
+//!
 //! Queries (feature `promql`) cache labels and histogram windows in additional memory: up to 1/32
 //! of the limit, or up to half of the limit while there are rules. The caches count towards the
 //! memory budget.

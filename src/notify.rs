@@ -72,6 +72,29 @@
 //!
 //! `https://` URLs require the `tls` feature.
 //!
+//! # Restarts and resolutions
+//!
+//! With a state file, an alert that survives a restart keeps the labels with which it was first
+//! sent, so its resolution closes the same incident. A saved alert waits up to an hour for its
+//! rule, such as that of a bundle that is registered later, and then ends as if its rule had been
+//! removed. After more than an hour of downtime, alerts start anew. An incident then continues only
+//! if its alert's condition holds by the time that the rule's windows are full. If two processes
+//! overlap and both send an alert, the one that takes over the state file resolves both incidents.
+//!
+//! A webhook is also sent a resolution if an alert's labels are edited. A resolution that was
+//! refused, or dropped from a full queue, is sent again every 30 s for up to an hour, and after a
+//! restart in that time. It is sent only to a webhook that has accepted the alert, and not while
+//! the alert fires again.
+//!
+//! At exit, refused alerts are sent once more, after whatever is queued. The exit does not wait for
+//! a receiver that refuses the connection twice.
+//!
+//! # Many alerts in a log
+//!
+//! If more than eight alerts of one rule change together and have the same diagnosis, a log has one
+//! line for them, in which `annotations.similar_alerts` counts the others. The same goes for the
+//! Raft or BFT alerts of one process that have no diagnosis.
+//!
 //! # Limits
 //!
 //! See [`limits`](crate::limits) for the limits on endpoints, queues, batches, message sizes and

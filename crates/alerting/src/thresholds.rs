@@ -18,6 +18,10 @@ pub const MAX_ALERT_TIME: Duration = Duration::from_secs(24 * 3_600);
 /// into Prometheus. See `docs/monitoring/alerts.md` for details. The type can be deserialized with serde, and
 /// corresponds to the `[alerts]` section of a configuration file (feature `config`).
 ///
+/// `MetricsStale`, the alert of `stale_data`, also works on a Raft node that does not set
+/// `consensus`, because it then pages only if the series of both protocols are missing. To watch
+/// only HotStuff-2 where there are Raft nodes too, set `prefix` to `hotstuff_`.
+///
 /// The alerts read the `catalogue` series of a HotStuff-2 or Raft node, depending on
 /// [`consensus`](AlertConfig::consensus). They also read the machine's `node_cpu_usage`,
 /// `node_memory_usage` and `node_disk_usage`, which are ratios from 0 to 1.

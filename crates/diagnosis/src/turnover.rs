@@ -8,6 +8,14 @@
 //!   outage looks the same, so that is a doubt.
 //!
 //! Neither holds for a group whose clients suffer, or that has long lacked its quorum.
+//!
+//! "Long" is 10 s. A group also gets no grace period if it has stopped twice within a minute. A new
+//! group is a doubt if its processes have only just appeared too.
+//!
+//! After the grace period, a replica that does not run is a fault, or a doubt if no running replica
+//! knows its group's members. A group that has stopped on all nodes without an error counts as
+//! removed, but a node that then runs no group at all is down. Only the term distinguishes a group
+//! that has never started from one that has stopped: it is 0 or NaN.
 
 use crate::Run;
 use crate::checks::group::GroupFindings;

@@ -6,6 +6,21 @@
 //! Clients revalidate cached files on every use (`ETag`, `Cache-Control: no-cache`), so the
 //! dashboard never mixes files from two versions. [`CONTENT_SECURITY_POLICY`] grants only the
 //! permissions that the dashboard needs.
+//!
+//! Some details of the dashboard's behaviour:
+//!
+//! - On a phone, health, the nodes and the latency come first, and an alert's advice is in its
+//!   details.
+//! - A link without `at` goes to the panel, query or section that it opens.
+//! - A relative time counts from the newest data, and a range that ends in the future follows the
+//!   newest data.
+//! - A panel whose metrics do not exist stays in a collapsed section. Without any metrics, the
+//!   dashboard says how to record one.
+//! - Among the alert rows, a chain's faulty validator comes before unexplained trouble of its
+//!   clients. A node without an identifying label is called "this node".
+//! - An alert's entry in the event log names its node and up to three groups.
+//! - The line about how a process ended comes from `tacho:process_ended:timestamp_seconds`, which
+//!   only `tacho open` records.
 
 use super::coding::Coding;
 use super::metrics::Code;

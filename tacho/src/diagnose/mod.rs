@@ -3,6 +3,14 @@
 //!
 //! `input` opens the data and chooses the time, and `report` formats the result. The diagnosis
 //! itself is [`survey`], which shares its code with the diagnosis of alerts.
+//!
+//! Besides missing, old or partial data, these make the status `unknown`:
+//!
+//! - The time is outside the data, or a query timed out.
+//! - Writes were slow before and after a change of leader, and the new leader does not yet have
+//!   enough history of its own.
+//! - Any of the groups that share their series has no leader. Those groups are only counted, so the
+//!   reason says how many they are, and that no replica reports a lost quorum.
 
 mod input;
 mod report;

@@ -2,6 +2,13 @@
 //!
 //! All that is known about etcd is in the recording rules of `etcd.yml`. A fleet evaluates them like
 //! its other rules. For any other source, [`Mapped`] expands them in each query, with `rewrite`.
+//!
+//! A program that only links etcd's code exports etcd's metrics too. Such a target has no ID,
+//! leader or commit, and does not count as a member.
+//!
+//! The diagnosis always needs the series of the ID, the leadership, the committed and applied
+//! proposals, the traffic between peers and the start time. It needs `grpc_server_handled_total`
+//! while the database is nearly full, or while entries are applied although no key is put.
 
 mod rewrite;
 #[cfg(test)]

@@ -21,6 +21,11 @@ const PANEL_HEIGHT: usize = 8;
 /// The `instance` and `group` variables filter every selector, and match everything by default. The
 /// data source is also a variable, so the file can be imported into any Grafana installation.
 ///
+/// The uid and the file name come from the title: "Event store" becomes `tachometer-event-store`
+/// and `event_store.json`. A hash is appended if the title is not ASCII, is too long, or is already
+/// taken by another bundle. Dashboards that are created with `Dashboard::new` need titles that
+/// differ in more than case and punctuation.
+///
 /// ```
 /// use tachometer::declare::{Panel, PanelKind};
 /// use tachometer::generate::Dashboard;

@@ -40,6 +40,19 @@ use tachometer_support::sorted_map::SortedMap;
 /// a minute, and at shutdown. A lower severity, and a change that no announced diagnosis explains, are
 /// sent after five minutes.
 ///
+/// Such an incident has the alerts with a diagnosis, and the other Raft and BFT alerts of the
+/// components `consensus` and `network`. The first cause is sent at once, and so is lost data, a
+/// violation of safety, and a cause that replaces another within 15 s of its announcement. A
+/// further node or cause is sent after 10 s, if it is still or again diagnosed then. The return of
+/// an earlier cause waits for the next message, unless that cause has not been diagnosed for five
+/// minutes. These events also cause a message within 10 s:
+///
+/// - The cluster pages again after a minute without a page.
+/// - Another Raft group of the cluster begins to page, and the cause is unknown.
+/// - A Raft group or a chain that has paged for 15 s or more loses its quorum or halts.
+/// - A Raft group that already pages fires a different page, and the cause is unknown. This does
+///   not count if the group began to page, or had an outage, in the last minute.
+///
 /// If more than [`MAX_WEBHOOK_ALERTS`] alerts changed, they are split across several messages.
 ///
 /// An alert keeps the group and the external labels with which it fired until it resolves. It is

@@ -14,6 +14,14 @@
 //! | 0 | needs no alert here: its target responds without the series, or Raft's rules judge it |
 //! | -1 | has left: its series have ended, and it is no target |
 //!
+//! `ServiceDataStale` ends when the node's last sample is five minutes old. `ServiceUnheard` is
+//! about the nodes of a service in one cluster or job. It takes over from any page about their
+//! clients, which ends for lack of samples. Raft has `RaftClusterDown` instead of `ServiceGone`.
+//!
+//! `ServiceUnheard` and `ServiceGone` end when samples return, or after a day. `ServiceUnheard`
+//! also ends once all targets are up. It cannot wait for samples then, because a new node has none
+//! for a route until its first request.
+//!
 //! A process that takes its own samples does not need these rules, nor does a fleet that scrapes.
 
 use super::Declaration;

@@ -24,6 +24,14 @@ use tachometer_kernel::keep_plugin_loaded;
 ///
 /// Using the struct does not keep the registry from being [configured](crate::Registry::configure).
 ///
+/// `[recording]` settings that are applied before the first use take full effect. After the first
+/// use, only `family_limit` does: histograms keep their precision and bounds, and a warning names
+/// them.
+///
+/// Before the first use, the dashboard shows default panels instead of the declared ones. From the
+/// first use on, if another metric has the same name, the one that was registered earlier is
+/// exported, and an error is logged.
+///
 /// A plugin that has such a struct, and shares this library with its host, must stay loaded. With
 /// glibc, `dlclose` therefore leaves it loaded. Elsewhere, do not unload it.
 ///

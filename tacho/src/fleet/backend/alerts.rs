@@ -1,5 +1,8 @@
 //! Makes a fleet's health cover the alerts that its backend's own rules fire, which its dashboard
 //! shows too.
+//!
+//! If the backend takes over a second to list its alerts, `/api/v1/alerts` shows its previous list,
+//! with a warning.
 
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
