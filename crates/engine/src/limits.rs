@@ -40,6 +40,13 @@ pub const STRAGGLER_SERIES: usize = 64;
 pub const STRAGGLER_SERIES_IDLE: Duration = Duration::from_secs(15 * 60);
 /// How long a snapshot waits for a gauge's callback, or for a `Registry::before_snapshots`
 /// callback.
+///
+/// Callbacks often block on the same lock. So once one has timed out, that snapshot waits only 100
+/// ms for each of the others, and once 16 have timed out, only 25 ms.
+///
+/// Each blocked callback holds a thread. While 4 callbacks of one metric are blocked, that metric's
+/// other callbacks are skipped. While 256 are blocked in total, all callbacks are skipped. With a
+/// manual clock, there is no timeout.
 pub const CALLBACK_TIMEOUT: Duration = Duration::from_millis(500);
 /// How long the last result of a `Registry::collect` callback stays in snapshots while its next call
 /// has not returned. A result that arrived since the previous snapshot is used at any age.

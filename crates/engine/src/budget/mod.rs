@@ -40,6 +40,15 @@ impl Budget {
     /// oldest rows, a queue drops its oldest entries, and a request fails. Cached scrape
     /// responses are dropped before any request fails.
     ///
+    /// Rules and scrapes can each count on a quarter of the share for requests. Queries from
+    /// clients may use at most half of that share. All queries and rules together may use three
+    /// quarters, and so may scrapes and clients' queries together.
+    ///
+    /// A scrape counts its rendered names and labels, its compressor, its buffers, and the snapshot
+    /// of a streamed response. The encoder of a format that the application adds is not counted,
+    /// and its output counts only once it is complete. Sums over a label count as series, not as
+    /// part of a scrape.
+    ///
     /// The budget does not cover the series themselves, whose memory depends on what the
     /// application registers.
     pub fn memory(mut self, bytes: usize) -> Budget {

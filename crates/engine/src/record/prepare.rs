@@ -50,6 +50,12 @@ use tachometer_kernel::record::Access;
 /// | Recording a histogram value when both the shard and the writable part of the shared storage are full | As a last resort, the thread extends the shared storage with `mprotect`. | Call this function on any thread of the process. |
 /// | First use of a handle after a setter was ignored, or the first duration in a histogram of bytes or ratios | A warning is logged once, which locks and allocates. | Correct the definition. |
 ///
+/// If one thread has guards, owned timers, owned operations or requests of hundreds of series open
+/// at once, some of them use a reference count that threads share. This is logged once.
+///
+/// An unprepared thread wakes the aggregator at the start of a burst of histogram values, and again
+/// if it outruns the pages that the aggregator has made resident for it.
+///
 /// # Errors
 /// Returns an error if the process has no address space left, or
 /// [`MAX_SHARDS`](crate::limits::MAX_SHARDS) threads already record. The thread can still record,

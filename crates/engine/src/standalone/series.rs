@@ -411,6 +411,8 @@ fn shared_key(hash: u64, values: &[Packed<'_>]) -> Arc<[Field]> {
 
 /// Returns the number of updates between two cuts after which the unsharded series in `slot` moves
 /// to the shards. The move is permanent, and the series may then take memory in every thread.
+///
+/// For example, with ten recording threads, a series in the first 65,536 slots needs 80 updates.
 fn hot_updates(slot: u32) -> u32 {
     if slot < READILY_SHARDED_SLOTS {
         (8 * shard_count() as u32).clamp(FEWEST_HOT_UPDATES, MOST_HOT_UPDATES)

@@ -41,6 +41,17 @@ impl SoakBuilder {
 
     /// Limits the growth of memory to a share of its size after the warm-up: 0.2 allows 20%. This
     /// replaces a limit in bytes.
+    ///
+    /// The growth is estimated at the end of the run, by robust regression over the time after the
+    /// warm-up. It needs 16 readings in that time. These patterns are not growth, although two of
+    /// them together may be:
+    ///
+    /// - peaks and dips, or a sawtooth with more than two teeth
+    /// - a single step that takes up to a tenth of that time
+    /// - a rise that ends in the first half of that time
+    ///
+    /// A leak that starts in the last quarter is underestimated or missed. Repeated restarts make a
+    /// leak look like a sawtooth.
     pub fn max_memory_growth(mut self, share: f64) -> Self {
         self.limits.memory_growth = Some(Growth::Share(share));
         self

@@ -52,6 +52,17 @@ use std::time::Duration;
 /// decrement in the new one. If the new series falls below zero, the engine moves the missing
 /// increments to it before the next complete snapshot.
 ///
+/// A gauge may have been set, so it is not corrected: if its `inc` was dropped, its `dec` leaves it
+/// too low.
+///
+/// A family has up to 1,000 overflow series that keep labels. Further combinations share one that
+/// keeps none. A label that is an `Option` of an enum is not kept.
+///
+/// Label values with the same text share a series, and expire or are removed together. If they have
+/// the same type but hash differently, each counts towards the limit, and a warning is logged. If
+/// one name is registered with several types of labels, updates beyond the limit format their
+/// labels and take a lock.
+///
 /// # Removing series
 ///
 /// With [`expire_after`](Self::expire_after), idle series that have no handle are removed, and
@@ -156,6 +167,18 @@ impl<M: Element, L: Labels> FamilyOf<M, L> {
     ///
     /// To avoid cloning strings, give the struct of [`Labels`] `&'a str` fields, or declare the
     /// family with `&'static MyLabels`, so that this takes a reference.
+    ///
+    /// If the labels are a `Vec<String>`, a lookup with the wrong number of values logs an error,
+    /// and counts in the overflow series. A stopwatch borrows the slice of values, so put the slice
+    /// in a variable first, or use `start_owned`.
+    ///
+    /// # In generic async functions
+    ///
+    /// If an `async fn` is generic over `L: Labels`, and holds a lookup or its stopwatch across an
+    /// `await`, the compiler cannot prove it `Send` when `L` has a lifetime, as `&'static str`
+    /// does. It reports that an implementation "is not general enough". Declare such a family with
+    /// `String`, whose lookups also take a `&str`. Or make the function generic over the timer, and
+    /// pass it the result of `start()`.
     #[inline(always)]
     #[doc(alias = "with_label_values", alias = "get_or_create")]
     pub fn at<'a>(&'a self, labels: L::Values<'a>) -> LookupOf<'a, M, L> {
@@ -305,6 +328,13 @@ impl<M: Element, L: Labels> FamilyOf<M, L> {
     /// therefore expires only if it was changed through [handles](Self::handle) alone and they
     /// have been dropped, or after a call to [`forget`](Self::forget). One for which a lookup
     /// has made a [guard](crate::GaugeGuard) also expires when its value is zero.
+    ///
+    /// A stopwatch from a lookup does not keep its series. If the series expires, the stopwatch
+    /// creates it again, even if `remove` or `forget` was called for it after the expiry.
+    ///
+    /// A series can belong to two families, such as one of a scope and one that has the scope's
+    /// label as a key. Such a series does not expire, and `forget` and `member` do not remove it.
+    /// `remove` removes it from both families. If either family has an expiry, a warning is logged.
     ///
     /// Has no effect on a registered family, whose next use then logs a warning.
     #[track_caller]
