@@ -83,9 +83,9 @@
 //!   `raft_follower_lag_seconds` and `raft_unflushed_age_seconds` can be too low by an eighth.
 //! - If over 4,096 batches wait, or over 63 requests in a stream, the counts stay exact, and
 //!   `raft_dropped_timings_total` counts the missing times.
-//! - A node counts a batch in `raft_commit_batch_entries` if it leads when it applies it. When the
-//!   leader changes, a batch can be missed or counted twice, so count writes with
-//!   `raft_proposals_total`.
+//! - An entry counts in `raft_commit_batch_entries` when the node that appended it as the leader
+//!   applies it, even if that node no longer leads. It does not count if the node restarts first, or
+//!   gets the entry in a snapshot.
 //! - A write that fails or is cancelled after 1 ms or more is listed among the slowest with the ID
 //!   0, but is not in the histogram. With `raft`, both that listing and the `response` stage need
 //!   [`Writes`].

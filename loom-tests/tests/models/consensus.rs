@@ -9,7 +9,7 @@ mod activity;
 mod arrivals;
 #[path = "../../../crates/consensus/src/openraft_common/direct_writes.rs"]
 mod direct_writes;
-#[path = "../../../crates/consensus/src/openraft_common/own_entries.rs"]
+#[path = "../../../crates/consensus/src/primitives/own_entries.rs"]
 mod own_entries;
 pub mod sync;
 #[path = "../../../crates/consensus/src/primitives/tally.rs"]

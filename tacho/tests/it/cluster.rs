@@ -270,8 +270,8 @@ fn scrape(
     let committed = scraped.sum("raft_commit_batch_entries_sum");
     let acknowledged =
         scraped.sum_where("raft_proposals_total", |series| series.has("result", "ok"));
-    // Only a leader counts batches, but a deposed one still acknowledges what it applies. So nothing but the
-    // end of the first leader's term explains a shortfall. Its gauge can show that end a little later.
+    // Nothing but the end of the first leader's term excuses a shortfall. Its gauge can show that
+    // end a little later.
     if acknowledged > committed {
         let what =
             format!("a new term to explain {acknowledged} acknowledged, {committed} committed");

@@ -53,7 +53,6 @@ impl<Id: NodeId, K> MachineHooks<Id, K> {
             _in_progress: Applying(&shared.replica.timeline),
             started,
             is_leader,
-            commands: 0,
             own_commands: 0,
             indexes: 0..0,
         })
@@ -122,10 +121,10 @@ pub(crate) struct Apply<'a, Id, K> {
     shared: &'a ProbeState<Id, K>,
     _in_progress: Applying<'a>,
     started: Instant,
-    /// Only the leader records commits, so that each commit is counted once in the cluster.
+    /// Only the leader times commits.
     is_leader: bool,
-    commands: u64,
-    /// The commands that this node has appended for clients.
+    /// The commands that this node has appended for clients. Only these count towards the size of
+    /// the batch, so that no other node counts them too.
     own_commands: u64,
     indexes: std::ops::Range<u64>,
 }
@@ -143,22 +142,16 @@ impl<Id: NodeId, K> Apply<'_, Id, K> {
         let shared = self.shared;
         self.indexes = if self.indexes.is_empty() { index } else { self.indexes.start }..index + 1;
         let is_own = shared.own_entries.count_in(index..index + 1) > 0;
-        if !is_own && !self.is_leader {
-            return;
-        }
-        let commands = commands(&shared.contents);
-        if is_own && commands > 0 {
+        let commands = if is_own { commands(&shared.contents) } else { 0 };
+        if commands > 0 {
             if self.own_commands == 0 {
                 shared.direct_writes.on_applying();
             }
             self.own_commands += commands;
         }
-        if self.is_leader {
-            self.commands += commands;
-            if shared.has_proposal_times {
-                let commit = Commit::new(&shared.replica.timeline.sampling, self.started.stamp());
-                proposed_at(&shared.contents, &commit);
-            }
+        if self.is_leader && shared.has_proposal_times {
+            let commit = Commit::new(&shared.replica.timeline.sampling, self.started.stamp());
+            proposed_at(&shared.contents, &commit);
         }
     }
 
@@ -169,7 +162,7 @@ impl<Id: NodeId, K> Apply<'_, Id, K> {
 
     #[inline]
     pub fn finish(self) {
-        let Apply { shared, started, commands, own_commands, .. } = self;
+        let Apply { shared, started, own_commands, .. } = self;
         let (replica, timeline, now) = (&shared.replica, &shared.replica.timeline, now());
         timeline.machine.stop(|| now);
         if !self.indexes.is_empty() {
@@ -191,8 +184,8 @@ impl<Id: NodeId, K> Apply<'_, Id, K> {
             shared.own_entries.on_applied(self.indexes.end);
             shared.forget_lost_writes();
         }
-        if commands > 0 {
-            timeline.sampling.record(Kind::Batch, commands, 1, now);
+        if own_commands > 0 {
+            timeline.sampling.record(Kind::Batch, own_commands, 1, now);
         }
         timeline.sampling.record(Kind::Apply, (now - started).ns(), 1, now);
     }

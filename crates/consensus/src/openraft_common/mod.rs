@@ -20,7 +20,6 @@ mod gauges;
 mod indexes;
 mod log_hooks;
 mod machine_hooks;
-mod own_entries;
 mod state;
 #[cfg(test)]
 mod tests;

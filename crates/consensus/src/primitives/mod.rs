@@ -4,6 +4,7 @@
 pub(crate) mod activity;
 pub(crate) mod append_history;
 pub(crate) mod arrivals;
+pub(crate) mod own_entries;
 pub(crate) mod queue;
 #[cfg(test)]
 pub(crate) mod stress;

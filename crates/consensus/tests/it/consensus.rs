@@ -1,5 +1,6 @@
 //! The probe for any consensus loop, driven by hand on a manual clock.
 
+mod batches;
 mod calls;
 mod continuity;
 mod faults;

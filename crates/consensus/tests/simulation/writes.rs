@@ -5,7 +5,7 @@ use crate::environment::SECOND;
 use crate::histograms::Samples;
 use crate::stages::{EntryTimes, STAGES, StageTimes, Timeline};
 use crate::truth::Check;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 use tachometer::SlowOperation;
@@ -34,6 +34,8 @@ pub struct Writes {
     pub timeline: Timeline,
     /// The entries that the node has appended, by index. Purged entries remain.
     pub entries: BTreeMap<u64, EntryTimes>,
+    /// The entries of the log that the node has appended as the leader since it last started.
+    pub own: BTreeSet<u64>,
     /// The writes that succeeded since the last snapshot.
     succeeded: Vec<Write>,
     /// The start and the duration of the writes that failed since the last snapshot.
@@ -48,8 +50,10 @@ pub struct Writes {
 
 impl Writes {
     /// Records the start of an append, which replaces the entries from `indexes.start` on.
-    pub fn appended(&mut self, indexes: Range<u64>, now: Duration) {
+    pub fn appended(&mut self, indexes: Range<u64>, leads: bool, now: Duration) {
         self.entries.split_off(&indexes.start);
+        self.own.split_off(&indexes.start);
+        self.own.extend(indexes.clone().filter(|_| leads));
         let times = EntryTimes { appended: now, durable: None, committed: None, applied: None };
         self.entries.extend(indexes.map(|index| (index, times)));
     }

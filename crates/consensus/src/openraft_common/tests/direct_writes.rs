@@ -1,7 +1,7 @@
 //! Tests the count of the writes that bypass the wrapper of `Raft`.
 
 use super::*;
-use crate::openraft_common::own_entries::OwnEntries;
+use crate::primitives::own_entries::OwnEntries;
 use crate::primitives::stress::ROUNDS;
 
 #[test]
@@ -181,7 +181,11 @@ fn own_entries_are_counted_through_any_elections_and_truncations() {
             (applied..is_own.len()).for_each(|index| node.commit_and_apply(index as u64));
             applied = is_own.len();
             if sequence % 64 == 63 {
-                assert_eq!(writes(engine), is_own.iter().filter(|it| **it).count() as u64);
+                let own = is_own.iter().filter(|it| **it).count() as u64;
+                assert_eq!(writes(engine), own);
+                let batched =
+                    engine.refresh().histogram("raft_commit_batch_entries").unwrap().sum();
+                assert_eq!(batched, u128::from(own));
             }
         }
     });

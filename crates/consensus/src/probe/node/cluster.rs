@@ -58,6 +58,7 @@ impl Node {
         // Stop timing the writes of an earlier leadership, because another leader may replace their
         // entries.
         self.entries.abandon_writes();
+        self.continue_log_at(self.log.appended_end);
     }
 
     fn count_election(&self, term: u64, role: Role) {

@@ -101,12 +101,19 @@ impl Node {
         }
     }
 
-    /// Records the size of a committed batch. Only the leader does, so that each batch is counted
-    /// once in the cluster.
+    /// Notes that the node appends the entries from `index` on in its present role.
+    #[cold]
+    pub(super) fn continue_log_at(&self, index: u64) {
+        self.entries.own.on_applied(self.entries.applied.wrapping_add(1));
+        self.entries.own.on_appended(index, self.is_leader);
+    }
+
+    /// Records the size of a committed batch. Only the entries that this node appended as the
+    /// leader count, so that no other node counts them too.
     #[inline(always)]
     pub(super) fn count_batch(&self, indexes: &Range<u64>) {
-        if self.is_leader {
-            let size = indexes.end - indexes.start;
+        let size = self.entries.own.count_in(indexes.clone());
+        if size > 0 {
             self.timeline.sampling.record(Kind::Batch, size, 1, self.time.now());
         }
     }

@@ -191,6 +191,7 @@ impl Node {
     #[cold]
     fn cut_log(&mut self, end: u64) {
         self.cut_inherited(end);
+        self.continue_log_at(end);
         self.count_commits_after(end.saturating_sub(1));
         self.shared.replica.append_history.lock().truncate(end);
     }
@@ -205,6 +206,7 @@ impl Node {
         let empty = indexes.start..indexes.start;
         shared.replica.append_history.lock().start_with_entries(empty, now.stamp());
         self.log.appended_end = indexes.start;
+        self.continue_log_at(indexes.start);
         self.timeline.words.log_end.set(indexes.start);
         self.set_first_index(indexes.start);
         if !indexes.is_empty() {

@@ -1,5 +1,6 @@
 //! What a node remembers about its role, its peers, its log and its entries.
 
+use crate::primitives::own_entries::OwnEntries;
 use crate::primitives::queue::Queue;
 use crate::recording::link::Link;
 use crate::recording::member::Member;
@@ -9,6 +10,7 @@ use crate::time::{Instant, Span};
 use crate::timeline::{AppendNumber, LogWriter};
 use std::collections::{BTreeSet, VecDeque};
 use std::ops::Range;
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use tachometer_engine::Operation;
@@ -131,6 +133,7 @@ pub(super) struct Entries {
     /// The time of the oldest proposal that has not been appended yet.
     pub(super) unappended_since: Option<Instant>,
     pub(super) log: LogWriter,
+    pub(super) own: AssertUnwindSafe<OwnEntries>,
 }
 
 pub(super) struct Proposal {

@@ -104,6 +104,7 @@ async fn a_combined_storage_records_both_log_and_state_machine_metrics() {
     ] {
         assert_eq!(now.counter(&format!("raft_{name}_total")), Ok(1), "{name}");
     }
-    assert_eq!(now.histogram("raft_commit_batch_entries").unwrap().sum(), 3);
+    // The first entry of a term is taken to be the leader's blank one.
+    assert_eq!(now.histogram("raft_commit_batch_entries").unwrap().sum(), 2);
     assert_eq!(now.histogram("raft_commit_latency_seconds").unwrap().count(), 3);
 }

@@ -107,6 +107,7 @@ impl NodeTruth {
         }
         (self.campaign, self.pre_voted_at, self.failure) = (None, None, None);
         self.current_committed = 0;
+        self.writes.own.clear();
         self.quorum = QuorumHistory::starting_at(now());
         self.contacts.clear();
     }

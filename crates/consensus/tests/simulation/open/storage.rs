@@ -162,7 +162,7 @@ impl<V: Version> Log<V> {
         handle.fail_if(NodeFault::BrokenDisk)?;
         let index = |entry: &V::Entry| V::index(V::log_id(entry));
         let (first, last) = (index(&entries[0]), index(&entries[entries.len() - 1]));
-        handle.with(|node| node.truth.writes.appended(first..last + 1, now()));
+        handle.with(|node| node.truth.writes.appended(first..last + 1, node.truth.leads(), now()));
         match self.timer.as_mut().map(AppendTimer::start) {
             Some(appending) => drop(spawn_on(handle.id, async move {
                 handle.flush(last, (!V::WORKS_DURING_FLUSH).then_some(Activity::AwaitingLog)).await;
@@ -212,7 +212,6 @@ impl<V: Version> Machine<V> {
         batch: impl Future<Output = Vec<(V::LogId, Effect<V>)>>,
     ) -> io::Result<usize> {
         self.0.fail_if(NodeFault::BrokenApply)?;
-        let leads = self.0.with(|node| node.truth.leads());
         let time = self.0.world().environment.apply_time(self.0.id);
         let work = self.0.work(time, NodeFault::HungApply);
         let took = self.0.perform("apply", Some(Activity::Applying), work).await;
@@ -223,7 +222,10 @@ impl<V: Version> Machine<V> {
             self.0.with(|node| node.disk.state.0 = Some(id));
             match effect {
                 Effect::None => {}
-                Effect::Command => commands += 1,
+                Effect::Command => {
+                    let is_own = self.0.with(|node| node.truth.writes.own.contains(&V::index(id)));
+                    commands += u64::from(is_own);
+                }
                 Effect::Membership(membership) => self.apply_membership(membership),
             }
         }
@@ -231,7 +233,7 @@ impl<V: Version> Machine<V> {
             node.truth.tally.time("apply_duration_seconds", took);
             let last = node.disk.state.0.map_or(0, V::index);
             node.truth.writes.reached(last, |entry| &mut entry.applied, now());
-            if leads && commands > 0 {
+            if commands > 0 {
                 node.truth.tally.observe("commit_batch_entries", commands);
             }
         });
@@ -249,6 +251,7 @@ impl<V: Version> Machine<V> {
 
     /// Installs a snapshot that was received from the leader.
     pub async fn install(&self, state: State<V>) {
+        self.0.with(|node| node.truth.writes.own.clear());
         let time = self.0.world().environment.write_time(self.0.id);
         let work = self.0.work(time, NodeFault::HungDisk);
         let took = self.0.perform("snapshot_install", None, work).await;

@@ -350,7 +350,7 @@ impl Node {
             let mut light = raw.advance_append(ready);
             self.truth.writes.timeline.end(Activity::AwaitingLog, now);
             self.truth.requests.blocked(write.started_at..now);
-            self.truth.record_batch(&raw.raft, light.committed_entries());
+            self.truth.record_batch(light.committed_entries());
             outbox.extend(self.truth.send(light.take_messages(), now));
             committed = light.take_committed_entries();
         } else {

@@ -117,6 +117,7 @@ impl NodeTruth {
         self.requests.stopped();
         self.reads.fail_before(u64::MAX);
         self.unapplied.clear();
+        self.writes.own.clear();
     }
 
     pub fn read_requested(&mut self, id: u64, now: Duration) {
@@ -292,6 +293,7 @@ impl NodeTruth {
     pub fn record_ready(&mut self, raft: &Raft, ready: &Ready, now: Duration) {
         if !ready.snapshot().is_empty() {
             self.log.clear();
+            self.writes.own.clear();
             self.snapshot_index = ready.snapshot().get_metadata().index;
             self.reconfigured(raft, now);
         }
@@ -303,19 +305,20 @@ impl NodeTruth {
         if let Some(first) = ready.entries().first() {
             self.log.split_off(&first.index);
             let indexes = first.index..first.index + ready.entries().len() as u64;
-            self.writes.appended(indexes, now);
+            self.writes.appended(indexes, raft.state == StateRole::Leader, now);
         }
         for entry in ready.entries() {
             self.log.insert(entry.index, (now, entry_approximate_size(entry) as u64));
             self.uncommitted.extend(self.leadership.map(|_| (entry.index, now)));
         }
-        self.record_batch(raft, ready.committed_entries());
+        self.record_batch(ready.committed_entries());
     }
 
     /// Records the committed entries that the node is to apply.
-    pub fn record_batch(&mut self, raft: &Raft, committed: &[Entry]) {
-        if raft.state == StateRole::Leader && !committed.is_empty() {
-            self.tally.observe("commit_batch_entries", committed.len() as u64);
+    pub fn record_batch(&mut self, committed: &[Entry]) {
+        let own = committed.iter().filter(|entry| self.writes.own.contains(&entry.index)).count();
+        if own > 0 {
+            self.tally.observe("commit_batch_entries", own as u64);
         }
     }
 
