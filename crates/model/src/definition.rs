@@ -49,13 +49,18 @@ pub fn explicit_definition(name: &str, help: &str, bounds: &[f64]) -> Definition
 /// Returns the definition that snapshots have for a metric that is registered as `definition`. That
 /// is a float histogram if its bounds are [explicit](Buckets::Explicit).
 pub fn as_exported(definition: &Definition) -> Cow<'_, Definition> {
-    let (Kind::Histogram, Buckets::Explicit(bounds)) = (definition.kind, definition.buckets) else {
+    let (Kind::Histogram, Buckets::Explicit(_)) = (definition.kind, definition.buckets) else {
         return Cow::Borrowed(definition);
     };
     let is_whole = definition.unit.divisor() == 1;
     let unit = if is_whole { Unit::None } else { hdr_unit(&definition.name, &[]) };
-    let (kind, buckets) = (Kind::FloatHistogram, Buckets::Fixed(bounds));
-    Cow::Owned(Definition { kind, unit, buckets, ..definition.clone() })
+    Cow::Owned(Definition { unit, ..widened(definition) })
+}
+
+/// Returns the definition of the float histogram that has the bounds of the histogram `definition`.
+pub fn widened(definition: &Definition) -> Definition {
+    let (kind, buckets) = (Kind::FloatHistogram, Buckets::Fixed(definition.bounds()));
+    Definition { kind, buckets, ..definition.clone() }
 }
 
 /// Returns `true` if `definition` holds the quantiles of a summary; see [`Kind::Summary`].

@@ -3,10 +3,10 @@
 
 use super::omitted::OmittedCells;
 use super::{Registry, SlotGuard};
-use crate::{Buckets, Definition, Kind};
+use crate::Kind;
 use std::sync::Arc;
 use tachometer_kernel::locks;
-use tachometer_model::definition::DefinitionExt as _;
+use tachometer_model::definition::{DefinitionExt as _, widened};
 use tachometer_model::durations::DurationScale;
 
 impl Registry {
@@ -34,9 +34,7 @@ impl Registry {
         if tables.families.get(name).is_some_and(|family| family.definition == *definition)
             && tables.converted_histograms.get(name).is_none()
         {
-            let (kind, buckets) = (Kind::FloatHistogram, Buckets::Fixed(definition.bounds()));
-            let widened = Definition { kind, buckets, ..(**definition).clone() };
-            tables.converted_histograms.insert(name.clone(), Some(Arc::new(widened)));
+            tables.converted_histograms.insert(name.clone(), Some(Arc::new(widened(definition))));
             // The next layout follows the cut that has the first value, and must have the new kind.
             tables.edits.discard();
         }

@@ -14,7 +14,7 @@
 use super::columns::HistogramRow;
 use super::cursor::{Cursor, Matching};
 use super::{Columns, Snapshot, SnapshotExt as _};
-use crate::definition::{DefinitionExt as _, is_cumulative, is_histogram, is_summary};
+use crate::definition::{DefinitionExt as _, is_cumulative, is_histogram, is_summary, widened};
 use crate::histogram::HistogramExt as _;
 use crate::layout::{ConstantLabels, FamilyLayout, Labels, Layout, SeriesLayout, ValueSource};
 use crate::{Definition, Kind, Precision, Unit};
@@ -95,8 +95,7 @@ impl FinalValue {
         let histogram = Arc::new(row.histogram.converted_for(definition)?);
         let mut converted = Definition { unit: definition.unit, ..(*self.definition).clone() };
         if definition.kind == Kind::FloatHistogram {
-            converted.buckets = crate::Buckets::Fixed(converted.bounds());
-            converted.kind = Kind::FloatHistogram;
+            converted = widened(&converted);
         }
         if converted != **definition {
             return None;
