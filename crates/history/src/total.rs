@@ -8,8 +8,9 @@ use crate::pieces::PieceReader;
 use std::ops::Range;
 use tachometer_engine::columns::{
     BucketDelta, HistogramExt as _, Parts, Sums, bucket_count_of, bucket_range, recorded_bounds,
+    shape_of,
 };
-use tachometer_engine::{Definition, HistogramSnapshot, Kind, Precision, Unit};
+use tachometer_engine::{Buckets, Definition, HistogramSnapshot, Kind, Precision, Unit};
 
 /// The sum of a histogram's observations.
 #[derive(Clone, Copy, Debug)]
@@ -204,20 +205,19 @@ impl HistogramTotal {
             }
             None => {
                 // `from` is an integer histogram, so derive the explicit counts from its HDR
-                // buckets. The count at an explicit bound includes the whole HDR
-                // bucket that contains the bound.
-                let bounds = recorded_bounds(&Definition { unit: from.unit, ..to.clone() });
-                // Integer histograms have no negative values, so the buckets of negative bounds
-                // stay empty.
-                let negative_bounds =
-                    to.buckets.bounds(to.unit).partition_point(|bound| *bound < 0.0);
-                let buckets =
-                    Vec::from_iter(self.populated().take_while(|bucket| bucket.0 < bucket_count));
-                for &(bucket_index, count) in &buckets {
-                    let (low, _) = bucket_range(from.precision, bucket_index);
-                    add(bounds.partition_point(|bound| *bound < low).max(negative_bounds), count);
+                // buckets and their pieces.
+                let bounds = to.buckets.bounds(to.unit);
+                let integers = Definition { buckets: Buckets::Fixed(bounds), ..from.clone() };
+                let histogram = self.converted(sum, &integers, &integers);
+                let recorded = recorded_bounds(&integers);
+                let mut below = 0;
+                for (index, up_to) in histogram.counts().cumulative(&recorded).enumerate() {
+                    // Integer histograms have no negative values.
+                    let up_to = if bounds[index] < 0.0 { 0 } else { up_to.max(below) };
+                    add(index, up_to - std::mem::replace(&mut below, up_to));
                 }
-                buckets
+                add(bounds.len(), histogram.count().saturating_sub(below));
+                Vec::from_iter(self.populated().take_while(|bucket| bucket.0 < bucket_count))
             }
         };
 
@@ -226,6 +226,60 @@ impl HistogramTotal {
         let sum = if counts.iter().all(|count| *count == 0) && sum.is_nan() { 0.0 } else { sum };
         SplitBuckets { counts, hdr_buckets: convert_buckets(hdr_buckets, from, to) }
             .histogram(to, sum)
+    }
+
+    /// Subtracts the cumulative value `earlier`, which has the definition `from`, from this one,
+    /// which has the definition `to`. Returns `None` unless this one has grown out of it.
+    pub(crate) fn since(
+        self,
+        to: &Definition,
+        earlier: &HistogramTotal,
+        from: &Definition,
+    ) -> Option<HistogramTotal> {
+        if to.kind == Kind::Histogram && to.unit != from.unit {
+            return self.since_whole_units(to, earlier, from);
+        }
+        let before = earlier.converted(earlier.cumulative_sum(from), from, to);
+        let now = self.histogram(to);
+        let increase = now.since(&before).ok()?;
+        let mut total = HistogramTotal::default();
+        total.add(&float_histogram::cumulative_delta(&increase));
+        // After a reset, `since` returns all of `now`, so the counts do not add up.
+        (increase.count().saturating_add(before.count()) == now.count()).then_some(total)
+    }
+
+    /// Like [`HistogramTotal::since`], for a histogram that has switched to a finer unit.
+    ///
+    /// Where the engine has put the values of an earlier bucket depends on bounds that the log does
+    /// not store. So they are taken from whichever buckets cover their range.
+    fn since_whole_units(
+        mut self,
+        to: &Definition,
+        earlier: &HistogramTotal,
+        from: &Definition,
+    ) -> Option<HistogramTotal> {
+        let factor = Some(to.unit.divisor() / from.unit.divisor()).filter(|factor| *factor > 1)?;
+        let (shape, bucket_count) = (shape_of(to.precision), bucket_count_of(from.precision));
+        for (index, mut rest) in earlier.populated().take_while(|bucket| bucket.0 < bucket_count) {
+            let (low, high) = bucket_range(from.precision, index);
+            let [first, last] =
+                [low, high].map(|value| shape.ordinal(value.saturating_mul(factor)));
+            for count in self.counts.iter_mut().take(last + 1).skip(first) {
+                let taken = rest.min(*count);
+                (*count, rest) = (*count - taken, rest - taken);
+            }
+            if rest > 0 {
+                return None;
+            }
+        }
+        let (reader, first_piece) = (PieceReader::new(to), bucket_count_of(to.precision));
+        for index in first_piece..self.used.end {
+            let Some(piece) = reader.read(index, self.counts[index]) else { continue };
+            self.counts[index] = piece.count.min(self.counts[shape.ordinal(piece.above.bound)]);
+        }
+        let earlier_sum = earlier.encoded_sum.saturating_mul(factor.into());
+        self.encoded_sum = self.encoded_sum.checked_sub(earlier_sum)?;
+        Some(self)
     }
 
     /// Converts a cumulative value to a histogram, whose minimum and maximum are derived from its

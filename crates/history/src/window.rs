@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::columns::{HistogramExt as _, is_counter, is_cumulative, is_histogram};
 use tachometer_engine::{Buckets, Definition, Error, HistogramSnapshot, Kind};
+use tachometer_support::sort;
 
 /// The series of one metric over a time range.
 ///
@@ -23,11 +24,18 @@ pub struct Window {
     definition: Arc<Definition>,
     rows: Rows,
     series: Vec<SeriesData>,
+    /// The indices in `series` of the integer histograms whose kind or unit the metric has left,
+    /// sorted by labels.
+    predecessors: Vec<usize>,
 }
 
 /// One series of a [`Window`].
 #[derive(Clone, Copy, Debug)]
-pub struct WindowSeries<'a>(&'a SeriesData);
+pub struct WindowSeries<'a> {
+    data: &'a SeriesData,
+    /// The histogram with the same labels from before the metric changed its kind or unit.
+    predecessor: Option<&'a SeriesData>,
+}
 
 /// Whether a series of the kind `earlier` belongs in a window of a metric that is now of the kind
 /// `current`.
@@ -75,7 +83,14 @@ impl Window {
             definition.kind = Kind::FloatHistogram;
             definition.buckets = Buckets::computed(&shared);
         }
-        Window { definition, rows, series }
+
+        let is_predecessor = |index: &usize| {
+            let Definition { kind, unit, .. } = *series[*index].key.definition;
+            kind == Kind::Histogram && (kind, unit) != (definition.kind, definition.unit)
+        };
+        let mut predecessors = Vec::from_iter((0..series.len()).filter(is_predecessor));
+        sort::sort_by(&mut predecessors, |a, b| series[*a].key.labels.cmp(&series[*b].key.labels));
+        Window { definition, rows, series, predecessors }
     }
 
     /// Returns the window's start and end, as durations since the Unix epoch. The start is the time
@@ -109,7 +124,14 @@ impl Window {
 
     /// Returns the window's series, in an unspecified order.
     pub fn series(&self) -> impl ExactSizeIterator<Item = WindowSeries<'_>> {
-        self.series.iter().map(WindowSeries)
+        self.series.iter().map(|data| WindowSeries { data, predecessor: self.predecessor_of(data) })
+    }
+
+    fn predecessor_of(&self, data: &SeriesData) -> Option<&SeriesData> {
+        let compare = |index: &usize| self.series[*index].key.labels.cmp(&data.key.labels);
+        let found =
+            &self.series[self.predecessors[self.predecessors.binary_search_by(compare).ok()?]];
+        (!std::ptr::eq(found, data)).then_some(found)
     }
 
     /// Returns the observations recorded in the window, merged across all series.
@@ -224,9 +246,10 @@ impl Window {
             series.check_kind("counter", is_counter)?;
             let divisor = self.definition.unit.divisor();
             let factor = divisor / series.definition().unit.divisor();
-            let in_series = series.0.increase(after).saturating_mul(factor);
-            let across_unit_change =
-                (self.increase_across_unit_change(series.0, after) * divisor as f64).round() as u64;
+            let in_series = series.data.increase(after).saturating_mul(factor);
+            let across_unit_change = (self.increase_across_unit_change(series.data, after)
+                * divisor as f64)
+                .round() as u64;
             sum = sum.wrapping_add(in_series).wrapping_add(across_unit_change);
         }
         Ok(sum)
@@ -311,17 +334,17 @@ impl Window {
 impl<'a> WindowSeries<'a> {
     /// Returns the metric's name, help text, type and unit.
     pub fn definition(&self) -> &'a Definition {
-        &self.0.key.definition
+        &self.data.key.definition
     }
 
     /// Returns the labels, sorted by name.
     pub fn labels(&self) -> &'a [(String, String)] {
-        &self.0.key.labels
+        &self.data.key.labels
     }
 
     /// Returns the value of the label `name`.
     pub fn label(&self, name: &str) -> Option<&'a str> {
-        self.0.key.label(name)
+        self.data.key.label(name)
     }
 
     /// Returns an error unless `accepts` returns `true` for the series' kind. `expected` names the
@@ -348,10 +371,11 @@ impl<'a> WindowSeries<'a> {
     /// `definition`.
     fn histogram_of(&self, definition: &Definition) -> Result<HistogramSnapshot, Error> {
         self.check_kind("histogram", is_histogram)?;
-        let increase = self.0.histogram_increase(self.0.rows.after, i64::MAX);
-        let sum = self.0.sum_increase(increase.encoded_sum(), self.0.rows.after, i64::MAX);
+        let increase = self.data.histogram_increase(self.data.rows.after, i64::MAX);
+        let sum = self.data.sum_increase(increase.encoded_sum(), self.data.rows.after, i64::MAX);
         let mut histogram = increase.converted(sum, self.definition(), definition);
-        for increase in self.0.increases_in_interruptions(self.0.rows.after, definition) {
+        let after = self.data.rows.after;
+        for increase in self.data.increases_between_runs(self.predecessor, after, definition) {
             histogram.merge(&increase)?;
         }
         histogram.set_time_unit(&definition.name);
@@ -365,7 +389,7 @@ impl<'a> WindowSeries<'a> {
     /// Returns an error if the metric is not a counter.
     pub fn increase(&self) -> Result<u64, Error> {
         match self.definition().kind {
-            Kind::Counter => Ok(self.0.increase(self.0.rows.after)),
+            Kind::Counter => Ok(self.data.increase(self.data.rows.after)),
             _ => Ok(self.float_increase()? as u64),
         }
     }
@@ -377,7 +401,7 @@ impl<'a> WindowSeries<'a> {
     /// Returns an error if the metric is not a counter.
     pub fn float_increase(&self) -> Result<f64, Error> {
         self.check_kind("counter", is_counter)?;
-        Ok(self.0.float_increase(self.0.rows.after))
+        Ok(self.data.float_increase(self.data.rows.after))
     }
 
     /// Like [`Window::delta`], but for this series only.
@@ -387,9 +411,9 @@ impl<'a> WindowSeries<'a> {
     /// Returns an error if the metric is a counter or a histogram.
     pub fn delta(&self) -> Result<f64, Error> {
         self.check_kind("gauge or up-down counter", |kind| !is_cumulative(kind))?;
-        let ranges = self.0.continuous_ranges(self.0.rows.after, i64::MAX);
+        let ranges = self.data.continuous_ranges(self.data.rows.after, i64::MAX);
         let Some((first, last)) = ranges.first().zip(ranges.last()) else { return Ok(0.0) };
-        let number = |sample: SampleRef<'_>| self.0.key.number(sample.value());
+        let number = |sample: SampleRef<'_>| self.data.key.number(sample.value());
         // Start from the series' last value before the window, or else from its first value in it.
         Ok(number(last.last) - number(first.before.unwrap_or(first.first)))
     }
@@ -401,13 +425,13 @@ impl<'a> WindowSeries<'a> {
     /// lacks the series. The result is empty for a histogram.
     pub fn points(&self) -> Vec<(Duration, Option<f64>)> {
         let mut points = Vec::new();
-        if self.0.key.is_histogram() {
+        if self.data.key.is_histogram() {
             return points;
         }
         let mut was_present = false;
-        self.0.for_each_scalar(|time, value| {
-            if time > self.0.rows.after && (value.is_some() || was_present) {
-                let number = value.map(|bits| self.0.key.number(bits));
+        self.data.for_each_scalar(|time, value| {
+            if time > self.data.rows.after && (value.is_some() || was_present) {
+                let number = value.map(|bits| self.data.key.number(bits));
                 points.push((duration_from_millis(time), number));
             }
             was_present = value.is_some();

@@ -162,3 +162,65 @@ fn negative_values_keep_a_series_alive_and_survive_its_removal() {
     offset.record(3.0);
     assert_eq!(totals(), ["1", "3"].map(|total| Some(total.to_owned())));
 }
+
+#[test]
+fn a_window_of_the_history_has_the_snapshot_in_which_the_kind_changes() {
+    for seed in 0..36 {
+        let (registry, mut random) = (Registry::new(), Random::new(seed));
+        let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
+        let engine = manual_engine_with_clock(&registry, &clock);
+        let history = tachometer::History::builder().start(&engine).unwrap();
+        let (name, record) = histogram(&registry, seed);
+        engine.refresh();
+        let mut steps = Vec::new();
+        for step in 0..6 {
+            // Most of these share an HDR bucket with a bound.
+            let near_bound =
+                |_| [1.0, 1_000.0, 1_001.0, 1_801.0, 4_097.0][random.below(5) as usize];
+            let mut values = Vec::from_iter((0..3).map(near_bound));
+            values.extend((step == 1 + seed % 5).then_some(-3.0));
+            values.iter().for_each(|value| record(*value));
+            steps.push(values);
+            clock.advance(Duration::from_secs(1));
+            engine.refresh();
+        }
+        for seconds in 1..=steps.len() {
+            let values = steps[steps.len() - seconds..].concat();
+            let window = history.window(name, &[], Duration::from_secs(seconds as u64)).unwrap();
+            let (all, case) = (window.histogram().unwrap(), format!("seed {seed}, {seconds} s"));
+            assert_eq!(all.count(), values.len() as u64, "{case}");
+            assert_eq!(all.sum_exported(), values.iter().sum::<f64>(), "{case}");
+            let by_series = window.series().map(|series| series.histogram().unwrap().count());
+            assert_eq!(by_series.sum::<u64>(), all.count(), "{case}");
+            let explicit = all.explicit().unwrap();
+            for (bound, count) in explicit.bounds().iter().zip(explicit.cumulative()) {
+                let expected = values.iter().filter(|value| *value <= bound).count();
+                assert_eq!(*count, expected as u64, "{bound}, {case}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_window_of_the_history_has_the_snapshot_in_which_the_unit_changes() {
+    for integer in [0, 3, 255, 300, 301, 600, 601, 603, 1_000, 1_801, 3_600, 3_601, 5_000, 100_001]
+    {
+        let registry = Registry::new();
+        let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
+        let engine = manual_engine_with_clock(&registry, &clock);
+        let history = tachometer::History::builder().start(&engine).unwrap();
+        let wait = registry.histogram("wait_seconds", "Wait.").unwrap();
+        engine.refresh();
+        for step in 0..4 {
+            wait.record(integer);
+            if step == 2 {
+                wait.record_duration(Duration::from_millis(250));
+            }
+            clock.advance(Duration::from_secs(1));
+            engine.refresh();
+        }
+        let window = history.window("wait_seconds", &[], Duration::from_secs(60)).unwrap();
+        let all = window.histogram().unwrap();
+        assert_eq!((all.count(), all.sum_exported()), (5, f64::from(4 * integer) + 0.25));
+    }
+}

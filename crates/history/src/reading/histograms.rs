@@ -4,46 +4,64 @@
 //! each row. A slice is the part of one block that a reader has selected, and a run is a range of
 //! consecutive rows that contain the series.
 
-use super::{SampleRef, SeriesData};
+use super::{ContinuousRange, SeriesData};
 use crate::column::chunk::Chunk;
 use crate::column::{Origin, Run};
 use crate::float_histogram;
+use crate::store::tier::BlockSlice;
 use crate::total::{HistogramTotal, Sum};
 use tachometer_engine::columns::BucketDelta;
 use tachometer_engine::{Definition, HistogramSnapshot, Kind};
 
 impl SeriesData {
-    /// Returns a histogram's increase during each interruption that ends later than `after`,
-    /// converted to the definition `target`. An interruption is a time during which the history did
-    /// not observe the series.
-    pub(crate) fn increases_in_interruptions(
+    /// Returns the increases of a histogram that none of its rows has, converted to the definition
+    /// `target`. Such an increase precedes a row, later than `after`, whose origin is unknown:
+    ///
+    /// - The series has taken over from `predecessor`, which has another kind or unit.
+    /// - The series has resumed after a time during which the history did not observe it.
+    pub(crate) fn increases_between_runs(
         &self,
+        predecessor: Option<&SeriesData>,
         after: i64,
         target: &Definition,
     ) -> Vec<HistogramSnapshot> {
-        let definition = &self.key.definition;
-        let cumulative_at = |sample: SampleRef<'_>| {
-            let (chunk, run, row) = self.locate(sample.time)?;
-            let start = usize::from(run.start);
-            let mut total = HistogramTotal::default();
-            total.add(&chunk.base_at(start, run.origin, definition.precision).unwrap_or_default());
-            let add = |_, delta: &BucketDelta| total.add(delta);
-            chunk.for_each_delta(definition.precision, start..row + 1, add);
+        if !self.has_resumed && predecessor.is_none() {
+            return Vec::new();
+        }
+        let definition = &*self.key.definition;
+        let increase = |range: &ContinuousRange<'_>| {
+            let time = range.first.time;
+            let taken_over = predecessor.and_then(|it| Some((it, it.last_row_before(time)?)));
+            let resumed = range.before.filter(|_| self.has_resumed).map(|row| (self, row.time));
+            let (earlier, earlier_time) = taken_over.or(resumed)?;
+            let before = earlier.total_at(earlier_time)?;
+            let total = self.total_at(time)?.since(definition, &before, &earlier.key.definition)?;
             Some(total.converted(total.cumulative_sum(definition), definition, target))
         };
+        let ranges = self.continuous_ranges(after, i64::MAX);
+        ranges.iter().filter(|range| range.origin == Origin::Unknown).filter_map(increase).collect()
+    }
 
-        let mut increases = Vec::new();
-        for (before, resumed) in self.interruptions(after) {
-            if let (Some(before), Some(resumed)) = (cumulative_at(before), cumulative_at(resumed))
-                && let Ok(increase) = resumed.since(&before)
-                // After a reset, `since` returns all of `resumed`, so the counts do not add up.
-                // Such an interruption is skipped.
-                && increase.count().saturating_add(before.count()) == resumed.count()
-            {
-                increases.push(increase);
-            }
-        }
-        increases
+    /// Returns the time of the row before `time`, if that contains the series. In a coarser tier,
+    /// a series can instead have its last value in the row at `time`.
+    fn last_row_before(&self, time: i64) -> Option<i64> {
+        let last = self.continuous_ranges(i64::MIN, time).last()?.last.time;
+        let is_between = |slice: &BlockSlice| {
+            let rows = slice.within(last, time - 1);
+            rows.start.max(slice.start) < rows.end
+        };
+        (!self.rows.slices.iter().any(is_between)).then_some(last)
+    }
+
+    /// Returns a histogram's cumulative value at `time`. The series must be present at that time.
+    fn total_at(&self, time: i64) -> Option<HistogramTotal> {
+        let precision = self.key.definition.precision;
+        let (chunk, run, row) = self.locate(time)?;
+        let start = usize::from(run.start);
+        let mut total = HistogramTotal::default();
+        total.add(&chunk.base_at(start, run.origin, precision).unwrap_or_default());
+        chunk.for_each_delta(precision, start..row + 1, |_, delta| total.add(delta));
+        Some(total)
     }
 
     /// Returns the increase of a histogram's sum over the rows later than `after`, up to and including

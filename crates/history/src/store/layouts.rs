@@ -205,7 +205,8 @@ impl Store {
         }
 
         // A series can move to another key while it keeps its identity. This happens in two cases:
-        // - The unit of a histogram changes when it records its first duration.
+        // - A histogram changes its unit with its first duration, or its kind with its first value
+        //   that is no integer. Readers find the increase in that row from both keys.
         // - The engine omits a label that it normally adds, while another series of the metric sets
         //   that label explicitly.
         // The earlier values stay under the old key, so they must not count as an increase under

@@ -50,11 +50,9 @@ fn durations_are_stored_with_their_fractions() {
     assert_eq!(totals_after_integers(0), (8, 2.0, 2.0));
 }
 
-/// The snapshot that changes the unit is only a baseline for later snapshots, so the window has
-/// seven of the eight durations.
 #[test]
 fn earlier_integers_are_not_counted_twice() {
-    assert_eq!(totals_after_integers(4), (4 + 7, 12.0 + 1.75, 12.0 + 2.0));
+    assert_eq!(totals_after_integers(4), (4 + 8, 12.0 + 2.0, 12.0 + 2.0));
 }
 
 #[test]
