@@ -61,21 +61,25 @@ impl SummarySettings {
     pub fn window(self, window: Duration) -> Self {
         SummarySettings { window, ..self }
     }
+
+    fn has_valid_quantiles(&self) -> bool {
+        let quantiles = &self.quantiles;
+        let is_valid = |(index, q)| (0.0..=1.0).contains(q) && !quantiles[..index].contains(q);
+        !quantiles.is_empty() && quantiles.iter().enumerate().all(is_valid)
+    }
 }
 
 /// Makes a summary follow `metrics-exporter-prometheus`. The quantiles of an empty window are 0
-/// instead of NaN, a quantile is the lower of the two values around it, values can leave the window
-/// a step early, and a name that ends in `sum` or `count` does not get that suffix again.
+/// instead of NaN, a quantile is the lower of the two values around it, and a name that ends in
+/// `sum` or `count` does not get that suffix again.
 pub fn like_exporter(settings: SummarySettings) -> SummarySettings {
     SummarySettings { is_like_exporter: true, ..settings }
 }
 
 /// Checks the settings of a summary.
 pub fn check_summary(settings: &SummarySettings) -> Result<(), Error> {
-    let quantiles = &settings.quantiles;
-    let is_valid = |(index, q)| (0.0..=1.0).contains(q) && !quantiles[..index].contains(q);
-    if quantiles.is_empty() || !quantiles.iter().enumerate().all(is_valid) {
-        let reason = format!("{quantiles:?} is not a list of distinct numbers from 0 to 1");
+    if !settings.has_valid_quantiles() {
+        let reason = "the value must be a list of distinct numbers from 0 to 1".to_owned();
         return Err(Error::InvalidSetting { setting: "quantiles", reason });
     }
     if settings.window.is_zero() {
@@ -86,8 +90,16 @@ pub fn check_summary(settings: &SummarySettings) -> Result<(), Error> {
 }
 
 /// Returns the [`Buckets::Summary`] of `settings`. Equal settings are stored once, and never freed.
+///
+/// Invalid settings are not stored. Others with the same mistake stand for them, so that
+/// registration returns the same error.
 pub fn summary_buckets(settings: SummarySettings) -> Buckets {
     static ALL: ForkLock<Vec<&'static SummarySettings>> = ForkLock::new(Vec::new());
+    let settings = match check_summary(&settings) {
+        Ok(()) => settings,
+        Err(_) if settings.has_valid_quantiles() => SummarySettings::new().window(Duration::ZERO),
+        Err(_) => SummarySettings::new().quantiles(&[]),
+    };
     let mut all = ALL.lock();
     Buckets::Summary(all.iter().copied().find(|known| **known == settings).unwrap_or_else(|| {
         let new = &*Box::leak(Box::new(settings));
@@ -247,7 +259,7 @@ impl SummarySeries {
         let step = *window / STEPS;
         // The last value of a step must also stay for the whole window, or scrapes that are a window
         // apart would miss it.
-        let lifetime = if *is_like_exporter { *window } else { window.saturating_add(step) };
+        let lifetime = window.saturating_add(step);
         let count = cutter.scalar(self.slot + 1);
         let has_new_values = std::mem::replace(&mut recent.count, count) != count;
         if has_new_values {

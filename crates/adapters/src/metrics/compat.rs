@@ -24,10 +24,8 @@ use tachometer_engine::{Buckets, Error, Kind, Registry, SummarySettings, Unit};
 ///
 /// - Names are only sanitized. Units change neither names nor values.
 /// - A histogram is a [summary](tachometer_engine::Summary), with the quantiles 0, 0.5, 0.9, 0.95,
-///   0.99, 0.999 and 1 over one minute. The quantiles are 0 while that window is empty. As in
-///   the exporter, the oldest third of the window expires at once, so scrapes a minute apart can
-///   miss values. If the metric's name already ends in `sum` or `count`, that suffix is not added
-///   again.
+///   0.99, 0.999 and 1 over one minute. The quantiles are 0 while that window is empty. If
+///   the metric's name already ends in `sum` or `count`, that suffix is not added again.
 /// - A histogram that has buckets is a [float histogram](tachometer_engine::FloatHistogram), with
 ///   exact counts at the bucket bounds.
 /// - Values can be negative or of any size. NaN and infinite values are rejected.
@@ -39,7 +37,9 @@ use tachometer_engine::{Buckets, Error, Kind, Registry, SummarySettings, Unit};
 /// These differences from the exporter remain:
 ///
 /// - Quantiles are within 0.4 % at the default precision. The window advances with the engine's
-///   snapshots.
+///   snapshots. A value stays in it for 60 to 80 seconds instead of 40 to 60, so that scrapes a
+///   minute apart miss none.
+/// - A counter that is set with `absolute` keeps rising after its source has reset.
 /// - A histogram with buckets gets `_sum`, `_count` and `_bucket` even if its name ends in one of
 ///   these words. It can have at most 65,536 bounds.
 /// - A label name that starts with a digit gets a leading `_`, and the registry's family limit

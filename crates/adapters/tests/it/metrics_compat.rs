@@ -171,8 +171,8 @@ fn quantiles_are_those_of_the_last_minute() {
     run_seconds(&engine, 30);
     step.record_many(40e-6, 100);
     assert_eq!(p99(), 1.0);
-    run_seconds(&engine, 35);
-    // The first values are now older than a minute, and 30 seconds later all values are.
+    run_seconds(&engine, 55);
+    // The first values are now older than 80 seconds, and 30 seconds later all values are.
     assert_eq!(p99(), 40e-6);
     run_seconds(&engine, 30);
     assert_eq!(p99(), 0.0);
@@ -393,4 +393,24 @@ fn an_adapter_histogram_may_have_more_bounds_than_the_engine_api_allows() {
     with_local_recorder(&recorder, || histogram!("size").record(1_499.5));
     let text = test_support::render_text(&engine);
     assert!(text.contains("size_bucket{le=\"1499.0\"} 0\nsize_bucket{le=\"1500.0\"} 1\n"));
+}
+
+#[test]
+fn scrapes_that_are_a_window_apart_miss_no_value_of_a_summary() {
+    for slow_at in [1, 19, 20, 39, 59] {
+        let registry = Registry::new();
+        let recorder = Recorder::new(&registry).unwrap();
+        let recorder = recorder.prometheus_compat(PrometheusCompat::new()).unwrap();
+        let clock = tachometer::ManualClock::at(Duration::ZERO);
+        let engine = test_support::manual_engine_with_clock(&registry, &clock);
+        let calls = with_local_recorder(&recorder, || histogram!("call_seconds"));
+        let mut is_seen_in_phase = [false; 60];
+        for second in 0..180 {
+            calls.record(if second == slow_at { 9.0 } else { 0.01 });
+            clock.advance(Duration::from_secs(1));
+            let max = engine.refresh().gauge_with("call_seconds", &[("quantile", "1")]).unwrap();
+            is_seen_in_phase[second % 60] |= max == 9.0;
+        }
+        assert_eq!(is_seen_in_phase, [true; 60], "a slow call at {slow_at} s");
+    }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tachometer::{FamilyOf, ManualClock, Registry, Summary, SummarySettings};
-use tachometer_engine::adapter::like_exporter;
+use tachometer_engine::adapter::{like_exporter, summary_buckets};
 use test_support::random::Random;
 use test_support::{manual_engine, manual_engine_with_clock, render_text};
 
@@ -191,4 +191,33 @@ fn no_other_metric_can_have_the_name_of_a_part() {
     assert!(registry.gauge("wait_sum", "").is_err() && registry.histogram("size", "").is_err());
     assert!(registry.metric("lag", "").label("quantile", "a").summary().is_err());
     assert!(registry.metric("lag", "").label("le", "a").summary().is_ok());
+}
+
+#[test]
+fn quantiles_of_subnormal_values_are_as_precise_as_others() {
+    for value in [5e-324, 1.5e-323, 1e-320, 3e-312, 2e-308, -1e-320, -5e-324, -2e-308] {
+        let registry = Registry::new();
+        let summary = registry.summary("tiny", "", SummarySettings::new()).unwrap();
+        assert!(summary.record(-1e-300) && summary.record_n(value, 3) && summary.record(1e-300));
+        let now = manual_engine(&registry).refresh();
+        let [min, median, max] =
+            ["0", "0.5", "1"].map(|q| now.gauge_with("tiny", &[("quantile", q)]).unwrap());
+        assert_eq!((min, max), (-1e-300, 1e-300));
+        assert!((median / value - 1.0).abs() <= 0.008, "{median:e} for {value:e}");
+    }
+}
+
+#[test]
+fn invalid_settings_are_refused_and_not_kept() {
+    let address =
+        |quantile: f64| match summary_buckets(SummarySettings::new().quantiles(&[quantile])) {
+            tachometer::Buckets::Summary(settings) => std::ptr::from_ref(settings),
+            other => panic!("{other:?}"),
+        };
+    for quantile in [f64::NAN, 2.0, -1.0] {
+        let settings = SummarySettings::new().quantiles(&[quantile]);
+        let error = Registry::new().summary("wait", "", settings).unwrap_err().to_string();
+        assert!(error.contains("from 0 to 1"), "{error}");
+        assert_eq!(address(quantile), address(f64::NAN));
+    }
 }

@@ -8,12 +8,18 @@ use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::SeqCst;
 use tachometer_kernel::sync::forking::ResetInChild;
 use tachometer_kernel::sync::reentrancy::Busy;
+use tachometer_support::sort;
 
-/// The number of entries in each level of `Sketch::ranges`. That two-level table holds the buckets
-/// of each power-of-two range. It is indexed by the 12 bits of a float's sign and exponent, six
-/// bits per level.
+/// The number of ranges in a group. The two-level table `Sketch::ranges` holds the buckets of each
+/// power-of-two range. It is indexed by the 12 bits of a float's sign and exponent, six bits per
+/// level.
 const FAN_OUT: usize = 64;
 const MANTISSA_BITS: u32 = 52;
+/// The number of combinations of a sign and an exponent.
+const RANGES: usize = FAN_OUT * FAN_OUT;
+/// All subnormal values have the same exponent. They are multiplied by this, which makes them
+/// normal, and counted in a second set of [`RANGES`].
+const SUBNORMAL_SCALE: f64 = (1_u64 << MANTISSA_BITS) as f64;
 
 /// One level of the table of ranges. Its entries are allocated on first use.
 type Level<T> = Box<[OnceLock<T>]>;
@@ -40,8 +46,8 @@ pub fn from_ordered_bits(ordered: u64) -> f64 {
     f64::from_bits(if ordered >> 63 == 0 { !ordered } else { ordered ^ 1 << 63 })
 }
 
-fn empty_level<T>() -> Level<T> {
-    (0..FAN_OUT).map(|_| OnceLock::new()).collect()
+fn empty_level<T>(len: usize) -> Level<T> {
+    (0..len).map(|_| OnceLock::new()).collect()
 }
 
 fn initialized_entries<T>(level: &Level<T>) -> impl Iterator<Item = (usize, &T)> {
@@ -53,7 +59,7 @@ impl Sketch {
         let bucket_bits = precision.shape().half_bits();
         Sketch {
             bucket_bits,
-            ranges: empty_level(),
+            ranges: empty_level(2 * RANGES / FAN_OUT),
             min: AtomicU64::new(u64::MAX),
             max: AtomicU64::new(0),
         }
@@ -63,7 +69,11 @@ impl Sketch {
     pub(super) fn record(&self, value: f64, n: u64) {
         // Adding zero turns -0 into 0.
         let ordered = ordered_bits(value + 0.0);
-        let range = (ordered >> MANTISSA_BITS) as usize;
+        let (first_range, scaled) = match value.is_normal() {
+            true => (0, ordered),
+            false => (RANGES, ordered_bits((value + 0.0) * SUBNORMAL_SCALE)),
+        };
+        let range = first_range + (scaled >> MANTISSA_BITS) as usize;
         let Some(buckets) = self.buckets(range) else { return };
         if ordered < self.min.load(SeqCst) {
             self.min.fetch_min(ordered, SeqCst);
@@ -71,7 +81,7 @@ impl Sketch {
         if ordered > self.max.load(SeqCst) {
             self.max.fetch_max(ordered, SeqCst);
         }
-        buckets[(ordered >> (MANTISSA_BITS - self.bucket_bits)) as usize % buckets.len()]
+        buckets[(scaled >> (MANTISSA_BITS - self.bucket_bits)) as usize % buckets.len()]
             .fetch_add(n, SeqCst);
     }
 
@@ -85,10 +95,10 @@ impl Sketch {
         }
         let _busy = Busy::begin()?;
         let new = || (0..1 << self.bucket_bits).map(|_| AtomicU64::new(0)).collect();
-        Some(group.get_or_init(empty_level)[range % FAN_OUT].get_or_init(new))
+        Some(group.get_or_init(|| empty_level(FAN_OUT))[range % FAN_OUT].get_or_init(new))
     }
 
-    /// Empties each bucket that has values, and returns its number and count, in ascending order.
+    /// Empties each bucket that has values, and returns its number and count.
     fn take_buckets(&self) -> impl Iterator<Item = (u64, u64)> {
         let ranges = initialized_entries(&self.ranges).flat_map(|(group, ranges)| {
             initialized_entries(ranges).map(move |(range, all)| (group * FAN_OUT + range, all))
@@ -108,10 +118,14 @@ impl Sketch {
     /// Moves all values to `window`.
     pub(super) fn drain_into(&self, window: &mut Window) {
         let shift = MANTISSA_BITS - self.bucket_bits;
-        let buckets = Vec::from_iter(self.take_buckets().map(|(number, count)| {
-            let [low, high] = [number << shift, ((number + 1) << shift) - 1].map(from_ordered_bits);
-            (low, high, count)
+        let per_set = (RANGES as u64) << self.bucket_bits;
+        let mut buckets = Vec::from_iter(self.take_buckets().map(|(number, count)| {
+            let scale = if number < per_set { 1.0 } else { SUBNORMAL_SCALE };
+            let first = (number % per_set) << shift;
+            let [low, high] = [first, first + ((1 << shift) - 1)].map(from_ordered_bits);
+            (low / scale, high / scale, count)
         }));
+        sort::sort_by(&mut buckets, |a, b| a.0.total_cmp(&b.0));
         window.add(buckets.into_iter(), self.take_extremes());
     }
 }

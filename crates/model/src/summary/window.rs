@@ -48,8 +48,6 @@ impl Window {
         let mut extremes = None;
         for (low, high, count) in buckets {
             let middle = low + (high - low) / 2.0;
-            // The bucket of zero reaches into the subnormal numbers.
-            let middle = if middle.is_subnormal() { 0.0 } else { middle };
             let or_middle =
                 |extreme| if (low..=high).contains(&extreme) { extreme } else { middle };
             extremes = Some((extremes.map_or(or_middle(min), |(min, _)| min), or_middle(max)));
