@@ -2,24 +2,28 @@
 //! series. Lookups take no lock.
 //!
 //! Every metric update reads the map, but the map changes only when a series is added or removed.
-//! It is therefore copy-on-write: a writer changes a copy, and then swaps an atomic pointer. To
-//! keep the copies small, the map is partitioned by the hash of the key.
+//! It is therefore copy-on-write: a writer changes a copy, and then swaps an atomic pointer.
+//!
+//! To keep the copies small at any size, the map is partitioned by *linear hashing*. The low bits of
+//! a hash select its partition. Whenever the map has grown by a few entries, one partition is split
+//! in two by one more bit, so no insertion moves more than a few entries.
 
 #![cfg_attr(
     not(all(feature = "metrics", feature = "opentelemetry", feature = "tracing")),
     allow(dead_code, reason = "each adapter uses a part")
 )]
 
-use arc_swap::ArcSwap;
-use std::collections::HashMap;
+use arc_swap::ArcSwapOption;
 use std::fmt;
-use std::hash::{BuildHasherDefault, Hasher};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
 use tachometer_support::sync::ForkLock;
 
-/// The number of partitions. Each change to the map copies one partition.
-const PARTITIONS: usize = 64;
+/// The average number of entries of a partition, above which a partition is added.
+const ENTRIES_PER_PARTITION: usize = 2;
+
+/// The number of segments, which hold more partitions than fit in memory.
+const SEGMENTS: usize = 32;
 
 /// The hasher for keys without a precomputed hash. A fixed seed is safe because the number of
 /// entries is bounded, which limits the cost of deliberate collisions.
@@ -28,34 +32,39 @@ pub(crate) const HASHER: foldhash::quality::FixedState =
 
 /// A map from `K` to `V` whose callers supply the hash of each key.
 pub(crate) struct Cache<K, V> {
-    partitions: Box<[ArcSwap<Partition<K, V>>]>,
+    /// Segment `n` has the next 2ⁿ partitions, so a partition never moves.
+    segments: Box<[Segment<K, V>; SEGMENTS]>,
+    /// The number of partitions in use. See [`Cache::split`] for the ordering.
+    partitions: AtomicUsize,
     write_lock: ForkLock<()>,
     /// The number of entries. All accesses are relaxed, because the number is written only under
     /// `write_lock`, and no reader uses it to synchronize access to other data.
     len: AtomicUsize,
 }
 
-/// The entries by hash. Entries with the same hash share a list.
-type Partition<K, V> = HashMap<u64, Vec<(K, V)>, BuildHasherDefault<IdentityHasher>>;
+type Segment<K, V> = OnceLock<Box<[Partition<K, V>]>>;
+type Partition<K, V> = ArcSwapOption<Vec<Entry<K, V>>>;
 
-/// An identity hasher for keys that are already hashes.
-#[derive(Default)]
-pub(crate) struct IdentityHasher(u64);
+#[derive(Clone)]
+struct Entry<K, V> {
+    hash: u64,
+    key: K,
+    value: V,
+}
 
-impl Hasher for IdentityHasher {
-    fn finish(&self) -> u64 {
-        self.0
-    }
+/// Returns the index of the partition of `hash`, among `partitions`.
+#[inline]
+fn index_of(hash: u64, partitions: usize) -> usize {
+    let mask = partitions.next_power_of_two() - 1;
+    let index = (hash ^ hash >> 32) as usize & mask;
+    if index < partitions { index } else { index & mask >> 1 }
+}
 
-    fn write(&mut self, bytes: &[u8]) {
-        for &byte in bytes {
-            self.0 = self.0.rotate_left(8) ^ u64::from(byte);
-        }
-    }
-
-    fn write_u64(&mut self, hash: u64) {
-        self.0 = hash;
-    }
+/// Returns the segment of the partition at `index`, and its position in that segment.
+#[inline]
+fn locate(index: usize) -> (usize, usize) {
+    let segment = (index + 1).ilog2() as usize;
+    (segment, index + 1 - (1 << segment))
 }
 
 impl<K, V> fmt::Debug for Cache<K, V> {
@@ -66,18 +75,17 @@ impl<K, V> fmt::Debug for Cache<K, V> {
 
 impl<K: Clone, V: Clone> Cache<K, V> {
     pub(crate) fn new() -> Self {
-        let partitions = (0..PARTITIONS).map(|_| ArcSwap::default()).collect();
-        Cache { partitions, write_lock: ForkLock::new(()), len: AtomicUsize::new(0) }
+        Cache {
+            segments: Box::new([const { OnceLock::new() }; SEGMENTS]),
+            partitions: AtomicUsize::new(1),
+            write_lock: ForkLock::new(()),
+            len: AtomicUsize::new(0),
+        }
     }
 
     /// The number of entries.
     pub(crate) fn len(&self) -> usize {
         self.len.load(Ordering::Relaxed)
-    }
-
-    fn partition(&self, hash: u64) -> &ArcSwap<Partition<K, V>> {
-        // Use the middle bits, because `HashMap` uses the top and bottom bits of the hash.
-        &self.partitions[(hash >> 32) as usize % PARTITIONS]
     }
 
     /// Applies `read` to the value whose key satisfies `is_key`.
@@ -88,8 +96,19 @@ impl<K: Clone, V: Clone> Cache<K, V> {
         is_key: impl Fn(&K) -> bool,
         read: impl FnOnce(&V) -> R,
     ) -> Option<R> {
-        let partition = self.partition(hash).load();
-        partition.get(&hash)?.iter().find(|(key, _)| is_key(key)).map(|(_, value)| read(value))
+        loop {
+            let partitions = self.partitions.load(Ordering::Acquire);
+            let (segment, position) = locate(index_of(hash, partitions));
+            let entries = self.segments[segment].get()?[position].load();
+            let mut entries = entries.as_deref().map_or(&[][..], Vec::as_slice).iter();
+            if let Some(entry) = entries.find(|entry| entry.hash == hash && is_key(&entry.key)) {
+                return Some(read(&entry.value));
+            }
+            // A split may have moved the entry.
+            if self.partitions.load(Ordering::Acquire) == partitions {
+                return None;
+            }
+        }
     }
 
     /// Like [`Cache::with`], but creates the value if it is missing.
@@ -120,7 +139,7 @@ impl<K: Clone, V: Clone> Cache<K, V> {
         let value = self.with(hash, is_key, V::clone).or_else(|| {
             let (value, key) = create()?;
             if let Some(key) = key {
-                self.update(hash, |entries| entries.push((key, value.clone())));
+                self.add(Entry { hash, key, value: value.clone() });
             }
             Some(value)
         });
@@ -133,7 +152,7 @@ impl<K: Clone, V: Clone> Cache<K, V> {
     #[cold]
     pub(crate) fn insert(&self, hash: u64, key: K, value: V) {
         let _guard = self.write_lock.lock();
-        self.update(hash, |entries| entries.push((key, value)));
+        self.add(Entry { hash, key, value });
     }
 
     /// Removes a value. Concurrent readers may still hold it.
@@ -149,28 +168,97 @@ impl<K: Clone, V: Clone> Cache<K, V> {
     #[cold]
     pub(crate) fn remove_if(&self, hash: u64, is_removed: impl Fn(&K, &V) -> bool) {
         let _guard = self.write_lock.lock();
-        self.update(hash, |entries| entries.retain(|(key, value)| !is_removed(key, value)));
+        let index = index_of(hash, self.partitions.load(Ordering::Relaxed));
+        let mut entries = self.copy(index);
+        let len_of_others = self.len() - entries.len();
+        entries.retain(|entry| entry.hash != hash || !is_removed(&entry.key, &entry.value));
+        self.len.store(len_of_others + entries.len(), Ordering::Relaxed);
+        self.replace(index, entries);
     }
 
-    /// Copies the partition of `hash`, applies `change` to the entries with that hash, and swaps in
-    /// the copy. The caller must hold `write_lock`.
-    fn update(&self, hash: u64, change: impl FnOnce(&mut Vec<(K, V)>)) {
-        let partition = self.partition(hash);
-        let mut copy = Partition::clone(&partition.load());
-        let mut entries = copy.remove(&hash).unwrap_or_default();
-        let unaffected_len = self.len() - entries.len();
-        change(&mut entries);
-        self.len.store(unaffected_len + entries.len(), Ordering::Relaxed);
-        if !entries.is_empty() {
-            copy.insert(hash, entries);
+    /// Adds an entry. Like the methods below, it requires `write_lock`, which orders relaxed loads.
+    fn add(&self, entry: Entry<K, V>) {
+        let partitions = self.partitions.load(Ordering::Relaxed);
+        let index = index_of(entry.hash, partitions);
+        let mut entries = self.copy(index);
+        entries.reserve_exact(1);
+        entries.push(entry);
+        self.replace(index, entries);
+        self.len.store(self.len() + 1, Ordering::Relaxed);
+        if self.len() > ENTRIES_PER_PARTITION * partitions {
+            self.split(partitions);
         }
-        partition.store(Arc::new(copy));
+    }
+
+    /// Adds the partition at index `new`, which takes about half of the entries of an older one.
+    fn split(&self, new: usize) {
+        let old = new - (1 << new.ilog2());
+        let is_moved = |entry: &Entry<K, V>| index_of(entry.hash, new + 1) == new;
+        let (moved, kept) = self.copy(old).into_iter().partition(is_moved);
+        self.replace(new, moved);
+        // Release, with the loads in `with`: a reader that sees this number sees the new partition,
+        // and one that misses an entry in the old partition then sees this number.
+        self.partitions.store(new + 1, Ordering::Release);
+        self.replace(old, kept);
+    }
+
+    fn copy(&self, index: usize) -> Vec<Entry<K, V>> {
+        self.partition(index).load().as_deref().cloned().unwrap_or_default()
+    }
+
+    fn replace(&self, index: usize, entries: Vec<Entry<K, V>>) {
+        self.partition(index).store((!entries.is_empty()).then(|| Arc::new(entries)));
+    }
+
+    fn partition(&self, index: usize) -> &Partition<K, V> {
+        let (segment, position) = locate(index);
+        let allocate = || (0..1_usize << segment).map(|_| ArcSwapOption::empty()).collect();
+        &self.segments[segment].get_or_init(allocate)[position]
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::hash::BuildHasher as _;
+
+    #[test]
+    fn an_insertion_copies_a_few_entries_at_any_size() {
+        static COPIES: AtomicUsize = AtomicUsize::new(0);
+        struct Counted;
+        impl Clone for Counted {
+            fn clone(&self) -> Counted {
+                COPIES.fetch_add(1, Ordering::Relaxed);
+                Counted
+            }
+        }
+        let cache = Cache::new();
+        for key in 0..50_000_u64 {
+            cache.insert(HASHER.hash_one(key), key, Counted);
+            assert!(COPIES.swap(0, Ordering::Relaxed) < 40, "at {key}");
+        }
+        (0..50_000_u64).step_by(2).for_each(|key| cache.remove(HASHER.hash_one(key), &key));
+        assert_eq!(cache.len(), 25_000);
+        for key in 0..50_000_u64 {
+            let found = cache.with(HASHER.hash_one(key), |other| *other == key, |_| ());
+            assert_eq!(found.is_some(), key % 2 == 1);
+        }
+    }
+
+    #[test]
+    fn an_entry_is_found_while_its_partition_is_split() {
+        let cache = Cache::new();
+        let insert = |key: u64| cache.insert(HASHER.hash_one(key), key, ());
+        (0..20).for_each(insert);
+        std::thread::scope(|scope| {
+            let writer = scope.spawn(|| (20..20_000).for_each(insert));
+            while !writer.is_finished() {
+                for key in 0..20_u64 {
+                    assert!(cache.with(HASHER.hash_one(key), |it| *it == key, |_| ()).is_some());
+                }
+            }
+        });
+    }
 
     #[test]
     fn keys_with_equal_hashes_are_distinct() {
