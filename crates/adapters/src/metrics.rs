@@ -27,12 +27,14 @@
 //!
 //! | `metrics` | tachometer |
 //! |---|---|
-//! | Counter | [`Counter`]. `absolute` adds the difference from the largest value so far, so do not mix it with `increment` on one counter |
+//! | Counter | [`Counter`]. `absolute` is [`Counter::advance_to`], which follows a source through its resets, so do not mix it with `increment` on one counter |
 //! | Gauge | [`Gauge`] |
 //! | Histogram described in seconds, milliseconds, microseconds or nanoseconds, or with a name that ends in `_seconds` | [`Histogram`] in nanoseconds, rounded to the nearest and exported in seconds |
 //! | Histogram described in bytes (or kibibytes and so on), or with a name that ends in `_bytes` | [`Histogram`] in bytes |
 //! | Histogram described as a count, or with a name that ends in `_ns` or `_nanoseconds` | [`Histogram`] of integers |
 //! | Any other histogram | [`Histogram`] in [billionths](tachometer_engine::Unit::Billionths), even if all values are integers. |
+//!
+//! No value is rounded across a bucket bound, so the count at each bound is exact.
 //!
 //! A value that does not fit these integers, such as a negative one, is counted too. From then on,
 //! snapshots have the metric as a [`FloatHistogram`] with the same bounds.
@@ -74,7 +76,9 @@
 //! - `value`: a value of a histogram that is infinite or NaN.
 //! - `limit`: a request for a series beyond the metric's [limit](Recorder::limit). The series
 //!   `overflow="true"` is used instead. The values of gauges and of `absolute` do not add up, so
-//!   they are dropped.
+//!   they are not exported. A gauge that fits later starts at its true value. If more than 10,000
+//!   gauges of a metric have been beyond the limit and not zero, a new one can instead be NaN until
+//!   it is set.
 //!
 //! # Cost
 //!
@@ -235,7 +239,8 @@ impl Recorder {
     /// the [limit](Recorder::limit).
     ///
     /// A counter that is set with `absolute` continues from its last total instead, unless the new
-    /// total is lower. The recorder keeps the totals of the 10,000 counters that expired last.
+    /// total is lower. That is the total of its source, without what it had before a reset.
+    /// The recorder keeps the totals of the 10,000 counters that expired last.
     ///
     /// A series disappears two to three snapshots after its timeout, so the timeout should be
     /// several engine intervals long. A series does not expire while the application holds a native
@@ -366,8 +371,14 @@ impl SeriesStore {
         }
 
         let (name, labels, beyond_limit) = (key.name(), key.labels(), BeyondLimit::of(M::KIND));
-        let resolved =
-            self.registrar.find_or_register_slot(M::KIND, name, labels, bounds, beyond_limit)?;
+        let resolved = self.registrar.find_or_register_slot(
+            M::KIND,
+            name,
+            labels,
+            &[],
+            bounds,
+            beyond_limit,
+        )?;
         let is_overflow = resolved.is_overflow;
         let key = key.retained().into_any();
         let handle = Handle::new(key, resolved, self.registrar.clone(), self.needs_sweep.clone());

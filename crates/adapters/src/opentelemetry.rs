@@ -37,7 +37,8 @@
 //! same bounds.
 //!
 //! A histogram is exported with the bounds of `with_boundaries`, converted to its exported unit.
-//! If they are invalid, the default bounds are used and a warning is logged. The callbacks of
+//! The count at each bound is exact, because no value is rounded across one.
+//! If the bounds are invalid, the default bounds are used and a warning is logged. The callbacks of
 //! observable instruments run before each snapshot, and the snapshot contains only the series that
 //! the callbacks observed.
 //!
@@ -51,8 +52,10 @@
 //! collide, the second gets a hash suffix. The meter's name does not become a label. Instrument
 //! names are case-insensitive, and instruments with the same name are one metric.
 //!
-//! Series beyond the [limit](MeterProvider::limit) share the series `overflow="true"`. Those of
-//! gauges and of observable instruments are dropped instead.
+//! Series beyond the [limit](MeterProvider::limit) share the series `overflow="true"`, which keeps
+//! their boolean attributes. Those of gauges and of observable instruments are dropped instead. An
+//! up-down counter stays in the overflow series until its own changes add up to zero. Once more than
+//! 10,000 have been there at the same time, that metric gets no new series.
 //! `tachometer_facade_refused_total{facade="opentelemetry"}` counts the updates that could not be
 //! recorded, by reason.
 //!

@@ -8,12 +8,17 @@
 )]
 
 mod conversion;
+mod limit;
 mod refusals;
+mod rounding;
 pub(crate) mod sanitize;
 
 pub(crate) use conversion::Conversion;
+pub(crate) use limit::BeyondLimit;
 pub(crate) use refusals::RefusalCounters;
+pub(crate) use rounding::Rounding;
 
+use limit::{CountedSeries, MetricSeries};
 use sanitize::{
     exporter_name, fingerprint, sanitize_labels, sanitize_metric_name, strip_unit_suffix,
 };
@@ -21,7 +26,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use tachometer_engine::adapter::{
-    FamilySize, OmittedValues, SlotGuard, Watch, attached, configured_family_limit, register_slot,
+    GaugeChange, Lease, OmittedValues, SlotGuard, attached, configured_family_limit, register_slot,
     scope_without_overridden, unbind,
 };
 use tachometer_engine::columns::is_histogram;
@@ -102,8 +107,7 @@ const UNSET_LIMIT: usize = usize::MAX;
 /// been normalized by [`Registrar::normalized_name`].
 #[derive(Debug, Default)]
 struct Table {
-    /// The bucket bounds that were requested for each histogram, in the unit of the recorded
-    /// integers, such as nanoseconds.
+    /// The bucket bounds that were requested for each histogram, in the exported unit.
     bounds: HashMap<String, Vec<f64>>,
     descriptions: HashMap<(Kind, String), Description>,
     /// The metrics in use.
@@ -112,48 +116,6 @@ struct Table {
     exported_names: HashSet<String>,
     /// The label sets of each metric that count towards the metric's series limit.
     series: HashMap<String, MetricSeries>,
-}
-
-/// The series that count towards the limit of one metric.
-#[derive(Debug, Default)]
-struct MetricSeries {
-    by_labels: HashMap<Arc<LabelSlice>, CountedSeries>,
-    size: FamilySize,
-}
-
-impl MetricSeries {
-    fn has_slot(&self, labels: &LabelSlice, slot: usize) -> bool {
-        self.by_labels.get(labels).is_some_and(|counted| counted.slot == slot)
-    }
-
-    /// Returns whether there was such a series.
-    fn remove(&mut self, labels: &LabelSlice) -> bool {
-        self.by_labels.remove(labels).inspect(|_| self.size.remove(labels)).is_some()
-    }
-}
-
-/// What becomes of the updates for label sets beyond a metric's limit.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) enum BeyondLimit {
-    /// They add up in the series `overflow="true"`.
-    Overflow,
-    /// They are dropped, because they would overwrite each other.
-    Drop,
-}
-
-impl BeyondLimit {
-    /// Returns the rule for a metric of `kind`, which may be set if it is a gauge.
-    pub(crate) const fn of(kind: Kind) -> BeyondLimit {
-        if matches!(kind, Kind::Gauge) { BeyondLimit::Drop } else { BeyondLimit::Overflow }
-    }
-}
-
-/// A series that counts towards its metric's limit until it expires or is unregistered.
-#[derive(Debug)]
-struct CountedSeries {
-    /// Tells the series from an earlier one with the same labels.
-    slot: usize,
-    _watch: Watch,
 }
 
 /// What the application has declared about a metric before using it.
@@ -187,7 +149,7 @@ struct MetricInfo {
 pub(crate) struct ResolvedSeries<M> {
     pub(crate) metric: M,
     pub(crate) slot: SlotGuard,
-    pub(crate) conversion: Conversion,
+    pub(crate) rounding: &'static Rounding,
     /// Counts the values that a histogram's buckets cannot hold, from the first such value on.
     pub(crate) omitted: OnceLock<Option<OmittedValues>>,
     /// Whether this is the series that all label sets [beyond the metric's limit](BeyondLimit)
@@ -297,8 +259,8 @@ impl Registrar {
     /// Stores the bucket bounds of a histogram, to be applied when the histogram is first used.
     /// `bounds` are in the caller's unit, which `conversion` describes.
     pub(crate) fn set_bounds(&self, name: &str, bounds: &[f64], conversion: Conversion) {
-        let scaled = bounds.iter().map(|bound| bound * conversion.scale).collect();
-        self.table.lock().bounds.insert(self.normalized_name(name), scaled);
+        let exported = bounds.iter().map(|bound| conversion.to_exported_bound(*bound)).collect();
+        self.table.lock().bounds.insert(self.normalized_name(name), exported);
     }
 
     /// Whether [`Registrar::describe`] was called for a metric.
@@ -308,16 +270,19 @@ impl Registrar {
 
     /// Returns the series of `name` and `labels`, and creates it if it is new. Returns `None` if
     /// the name is registered with another type, or cannot be registered.
+    ///
+    /// `kept` are those of `labels` that have few values, and so stay in an overflow series.
     pub(crate) fn find_or_register<'a, M: NativeMetric>(
         &self,
         name: &str,
         labels: impl Iterator<Item = (&'a str, &'a str)>,
+        kept: &[(&str, &str)],
         beyond_limit: BeyondLimit,
     ) -> Option<ResolvedSeries<M>> {
-        let ResolvedSeries { metric: (), slot, conversion, omitted, is_overflow, is_new } =
-            self.find_or_register_slot(M::KIND, name, labels, None, beyond_limit)?;
+        let ResolvedSeries { metric: (), slot, rounding, omitted, is_overflow, is_new } =
+            self.find_or_register_slot(M::KIND, name, labels, kept, None, beyond_limit)?;
         let metric = M::from_slot(slot.clone())?;
-        Some(ResolvedSeries { metric, slot, conversion, omitted, is_overflow, is_new })
+        Some(ResolvedSeries { metric, slot, rounding, omitted, is_overflow, is_new })
     }
 
     /// Like `find_or_register`, but returns only the series' slot (its storage in the engine),
@@ -327,6 +292,7 @@ impl Registrar {
         kind: Kind,
         name: &str,
         labels: impl Iterator<Item = (&'a str, &'a str)>,
+        kept: &[(&str, &str)],
         bounds: Option<Buckets>,
         beyond_limit: BeyondLimit,
     ) -> Option<ResolvedSeries<()>> {
@@ -336,38 +302,54 @@ impl Registrar {
         let mut table = self.table.lock();
         let info = table.find_or_derive(kind, name, &key)?;
         let labels = self.sanitized_labels(kind, labels);
-        let series = table.series.get(&key);
-        let is_existing = series.is_some_and(|series| series.by_labels.contains_key(&labels[..]));
-        let is_overflow = !is_existing
-            && series.map_or(&FamilySize::default(), |series| &series.size).is_full(self.limit());
-        if is_overflow && beyond_limit == BeyondLimit::Drop {
-            self.refused.limit.inc();
-            let slot = register_slot(self.unexported.metric("dropped", ""), kind).ok()?;
-            let conversion = table.keep(key, info);
-            return Some(ResolvedSeries {
-                metric: (),
-                slot,
-                conversion,
-                omitted: OnceLock::new(),
-                is_overflow,
-                is_new: false,
-            });
-        }
+        let (series, no_series) = (table.series.get(&key), MetricSeries::default());
+        let is_overflow =
+            series.unwrap_or(&no_series).is_beyond(self.limit(), &labels, beyond_limit);
 
-        let unit = if kind == Kind::Histogram { info.conversion.unit } else { Unit::None };
-        let labels = if is_overflow { overflow_labels() } else { labels };
-        let scope = scope_without_overridden(&registry, &labels);
-        let buckets = bounds.unwrap_or(info.buckets);
-        let builder = scope.metric(&info.exported_name, &info.help).unit(unit).buckets(buckets);
-        let builder =
-            labels.iter().fold(builder, |builder, (key, value)| builder.label(key, value));
-        let slot = register_slot(builder, kind).ok()?;
+        let register = |labels: &LabelSlice| {
+            let unit = if kind == Kind::Histogram { info.conversion.unit } else { Unit::None };
+            let scope = scope_without_overridden(&registry, labels);
+            let buckets = bounds.unwrap_or(info.buckets);
+            let builder = scope.metric(&info.exported_name, &info.help).unit(unit).buckets(buckets);
+            let builder =
+                labels.iter().fold(builder, |builder, (key, value)| builder.label(key, value));
+            register_slot(builder, kind)
+        };
+        let slot = match beyond_limit {
+            _ if !is_overflow => register(&labels),
+            BeyondLimit::Drop => register_slot(self.unexported.metric("dropped", ""), kind),
+            BeyondLimit::Overflow => {
+                let kept = self.sanitized_labels(kind, kept.iter().copied());
+                register(&table.series.entry(key.clone()).or_default().overflow_labels(kept))
+            }
+        };
+        let slot = slot.ok()?;
 
-        let conversion = table.keep(key.clone(), info);
+        let rounding = Rounding::of(slot.definition(), table.keep(key.clone(), info));
         self.refused.limit.add(is_overflow.into());
         let is_new = !is_overflow && self.count_series(&mut table, key, labels, &slot);
         let omitted = OnceLock::new();
-        Some(ResolvedSeries { metric: (), slot, conversion, omitted, is_overflow, is_new })
+        Some(ResolvedSeries { metric: (), slot, rounding, omitted, is_overflow, is_new })
+    }
+
+    /// Applies `change` to the [balance](limit) of a label set. Returns `false` instead if the label
+    /// set is not beyond the limit, so that the change belongs in its own series.
+    pub(crate) fn change_balance<'a>(
+        &self,
+        name: &str,
+        labels: impl Iterator<Item = (&'a str, &'a str)>,
+        beyond_limit: BeyondLimit,
+        change: GaugeChange,
+    ) -> bool {
+        let (key, labels) =
+            (self.normalized_name(name), self.sanitized_labels(Kind::Gauge, labels));
+        let mut table = self.table.lock();
+        let series = table.series.entry(key).or_default();
+        let is_beyond = series.is_beyond(self.limit(), &labels, beyond_limit);
+        if is_beyond {
+            series.change_balance(&labels, change);
+        }
+        is_beyond
     }
 
     /// Counts a series towards the limit of the metric `key`. Returns `false` if it is counted
@@ -396,6 +378,10 @@ impl Registrar {
             }
         });
         let Some(watch) = watch else { return false };
+        let balance = series.take_balance(&labels);
+        if balance != 0.0 && guard.definition().kind == Kind::Gauge {
+            Lease::new(guard).change_gauge(GaugeChange::Add(balance));
+        }
         series.remove(&labels);
         series.size.add(&labels);
         series.by_labels.insert(labels, CountedSeries { slot, _watch: watch });
@@ -522,23 +508,10 @@ impl Table {
     }
 }
 
-/// The labels of the overflow series, which receives the updates for all label sets beyond a
-/// metric's limit.
-fn overflow_labels() -> Labels {
-    vec![("overflow".to_owned(), "true".to_owned())]
-}
-
-/// Converts `bounds` from the recorded unit, such as nanoseconds, to buckets in the exported unit,
-/// such as seconds. Infinite bounds are left out, because they would count all values or none.
+/// Returns the buckets of a histogram. Infinite bounds are left out, because they would count all
+/// values or none.
 fn exported_buckets(name: &str, bounds: &[f64], unit: Unit) -> Buckets {
-    let is_kept = |bound: &&f64| !bound.is_infinite();
-    let to_exported_unit = |bound: &f64| {
-        // Round to 15 significant digits. This removes the rounding error of scaling, which would
-        // show in the `le` label.
-        let rounded = format!("{:.14e}", bound / unit.divisor() as f64);
-        rounded.parse().unwrap_or(f64::NAN)
-    };
-    let bounds: Vec<f64> = bounds.iter().filter(is_kept).map(to_exported_unit).collect();
+    let bounds = Vec::from_iter(bounds.iter().copied().filter(|bound| !bound.is_infinite()));
     let mut buckets = Buckets::computed(&bounds);
     // Only a float histogram can have a negative bound.
     if bounds.iter().any(|bound| *bound < 0.0) {

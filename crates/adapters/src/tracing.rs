@@ -26,8 +26,9 @@
 //! | `tracing_events_total{level, target}` | The number of events; the `target` label requires [`Builder::targets`] |
 //!
 //! Only the fields that you select in advance become labels, because each distinct value creates a
-//! series. Values beyond the [limit](Builder::limit) share the series `overflow="true"` and are
-//! counted in `tachometer_facade_refused_total{facade="tracing"}`. If a span lacks a field, the
+//! series. Values beyond the [limit](Builder::limit) share the series `overflow="true"`, which
+//! keeps the `level` of events. They are counted in
+//! `tachometer_facade_refused_total{facade="tracing"}`. If a span lacks a field, the
 //! label is empty, which is equivalent to no label. Fields that are recorded after the span was
 //! created are included.
 //!
@@ -323,9 +324,9 @@ impl MetricsLayer {
             let labels = [("span", state.key.name), ("target", state.key.target)];
             let labels = labels.into_iter().chain(fields);
             let total =
-                self.registrar.find_or_register(DURATION_METRIC, labels.clone(), Overflow)?;
+                self.registrar.find_or_register(DURATION_METRIC, labels.clone(), &[], Overflow)?;
             let busy = if self.settings.busy {
-                self.registrar.find_or_register(BUSY_METRIC, labels, Overflow)
+                self.registrar.find_or_register(BUSY_METRIC, labels, &[], Overflow)
             } else {
                 None
             };
@@ -443,6 +444,7 @@ impl MetricsLayer {
             let resolved = self.registrar.find_or_register::<Counter>(
                 EVENTS_METRIC,
                 labels.into_iter(),
+                &labels[..1],
                 Overflow,
             )?;
             let may_cache = self.registrar.may_cache(&resolved, self.events.len());

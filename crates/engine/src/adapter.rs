@@ -18,6 +18,7 @@ pub use crate::record::current_trace::{
 pub use crate::record::family::kept::Kept;
 pub use crate::record::family::lookup::record_duration_with_exemplar;
 pub use crate::record::family::of::{keep_in_overflow, origin_of};
+pub use crate::record::float::bounds::Bounds;
 pub use crate::record::float::omitted::OmittedValues;
 pub use crate::record::lease::{Lease, LeasedBuckets};
 pub use crate::record::outlet::{CounterOutlet, HistogramOutlet};

@@ -15,7 +15,9 @@
 //! is not reused before that update has ended.
 
 use super::key::AnyKey;
-use crate::registrar::{BeyondLimit, Conversion, NativeMetric, Registrar, ResolvedSeries};
+use crate::registrar::{
+    BeyondLimit, Conversion, NativeMetric, Registrar, ResolvedSeries, Rounding,
+};
 use std::fmt;
 use std::marker::PhantomData;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -37,10 +39,12 @@ pub(super) struct Handle<M> {
     /// The buckets of a float histogram or a summary. `None` for other types.
     buckets: Option<Box<LeasedBuckets>>,
     /// How a histogram converts its values to integers.
-    conversion: Conversion,
+    rounding: &'static Rounding,
     plain_values: PlainValues,
     /// The largest value that was passed to a counter's `absolute`.
     max_absolute: AtomicU64,
+    /// The last such value. Both are written under the lock of `registration`.
+    last_absolute: AtomicU64,
     /// Whether `absolute` was ever called.
     is_absolute: AtomicBool,
     /// Whether the series is shared by all keys beyond the limit. Relaxed: it guards no other data.
@@ -83,12 +87,6 @@ struct Registration {
     has_new_omitted: bool,
 }
 
-impl Registration {
-    fn of(slot: SlotGuard) -> Registration {
-        Registration { slot: Some(slot), ..Registration::default() }
-    }
-}
-
 impl<M> fmt::Debug for Handle<M> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Handle").field("key", &self.key).field("lease", &self.lease).finish()
@@ -106,24 +104,48 @@ impl<M: NativeMetric> Handle<M> {
             lease: Lease::new(&resolved.slot),
             buckets: matches!(M::KIND, Kind::FloatHistogram | Kind::Summary)
                 .then(|| Box::new(LeasedBuckets::new(&resolved.slot))),
-            conversion: resolved.conversion,
+            rounding: resolved.rounding,
             plain_values: if is_histogram(M::KIND) && has_trace_source() {
                 PlainValues::NONE
             } else {
-                PlainValues { conversion: resolved.conversion, max: f64::MAX }
+                PlainValues { conversion: resolved.rounding.conversion, max: f64::MAX }
             },
             max_absolute: AtomicU64::new(0),
+            last_absolute: AtomicU64::new(0),
             is_absolute: AtomicBool::new(false),
             is_overflow: AtomicBool::new(resolved.is_overflow),
             registrar,
             key,
-            registration: ForkLock::new(Registration::of(resolved.slot)),
+            registration: ForkLock::default(),
             needs_sweep,
             this: this.clone(),
             metric: PhantomData,
         });
-        handle.watch(&mut handle.registration.lock());
+        {
+            let registration = &mut *handle.registration.lock();
+            handle.adopt(registration, resolved);
+            handle.watch(registration);
+        }
         handle
+    }
+
+    /// Starts to record in `resolved`. A gauge beyond the limit gets no slot, so that each of its
+    /// updates reaches the registrar.
+    fn adopt(&self, registration: &mut Registration, resolved: ResolvedSeries<()>) {
+        self.is_overflow.store(resolved.is_overflow, Ordering::Relaxed);
+        if M::KIND == Kind::Gauge && resolved.is_overflow {
+            return self.end_lease();
+        }
+        *registration = Registration { slot: Some(resolved.slot), ..Registration::default() };
+        self.renew(registration);
+    }
+
+    fn end_lease(&self) {
+        // An update can claim the lease between the two steps.
+        self.lease.revoke();
+        while !self.lease.end() {
+            self.lease.revoke();
+        }
     }
 
     /// Has the slot in `registration` released when the application unregisters its series. The
@@ -146,11 +168,7 @@ impl<M: NativeMetric> Handle<M> {
 
     /// Gives up the slot of a series that was unregistered, and forgets its total.
     fn release(&self, registration: &mut Registration) {
-        // An update can claim the lease between the two steps.
-        self.lease.revoke();
-        while !self.lease.end() {
-            self.lease.revoke();
-        }
+        self.end_lease();
         *registration = Registration::default();
         // Relaxed: the values guard no other data.
         self.max_absolute.store(0, Ordering::Relaxed);
@@ -175,18 +193,21 @@ impl<M: NativeMetric> Handle<M> {
             let bounds = self.buckets.as_ref().map(|buckets| buckets.declared());
             let (name, labels) = (self.key.name(), self.key.labels());
             let beyond_limit = BeyondLimit::of(M::KIND);
-            let resolved =
-                self.registrar.find_or_register_slot(M::KIND, name, labels, bounds, beyond_limit);
+            let resolved = self.registrar.find_or_register_slot(
+                M::KIND,
+                name,
+                labels,
+                &[],
+                bounds,
+                beyond_limit,
+            );
             let Some(resolved) = resolved else { return false };
-            self.is_overflow.store(resolved.is_overflow, Ordering::Relaxed);
-            let total_at_expiry = registration.idle.last_count();
-            *registration = Registration::of(resolved.slot);
-            self.renew(&registration);
+            let total_at_expiry = self.total_at_expiry(&registration);
+            self.adopt(&mut registration, resolved);
             // Restore the old total of a counter that is set with `absolute`, because later calls
             // add only the increase over that total.
             if let Some(slot) = &registration.slot
-                && self.has_total()
-                && !resolved.is_overflow
+                && !self.is_overflow.load(Ordering::Relaxed)
                 && total_at_expiry > 0
             {
                 slot.expect_resumed_total(total_at_expiry);
@@ -214,6 +235,17 @@ impl<M: NativeMetric> Handle<M> {
     pub(super) fn has_total(&self) -> bool {
         // Relaxed: the value guards no other data.
         self.max_absolute.load(Ordering::Relaxed) > 0
+    }
+
+    /// Returns the total that the source of an expired counter had, or zero if it has no source.
+    fn total_at_expiry(&self, registration: &Registration) -> u64 {
+        // Relaxed: the lock of `registration` orders the accesses.
+        match (registration.idle.last_count(), self.max_absolute.load(Ordering::Relaxed)) {
+            (_, 0) => 0,
+            // Such a count includes what the source had before a reset.
+            (count, max) if count > max => self.last_absolute.load(Ordering::Relaxed),
+            (count, _) => count,
+        }
     }
 
     /// Returns `true` if the series has expired or was unregistered. If the handle is locked, it
@@ -275,42 +307,43 @@ impl Handle<Counter> {
         self.record_or_restore(|| self.lease.add(n));
     }
 
-    /// Implements `absolute`: adds the amount by which `value` exceeds the largest value so far.
-    pub(super) fn raise_to(&self, value: u64) {
-        // Relaxed: the values guard no other data, and each thread adds only the increase that
-        // its own `fetch_max` made.
+    /// Implements `absolute`.
+    pub(super) fn advance_to(&self, total: u64) {
+        // Relaxed: the flag guards no other data.
         let is_first = !self.is_absolute.load(Ordering::Relaxed)
             && !self.is_absolute.swap(true, Ordering::Relaxed);
         // A counter that is first set to zero is known to have started there.
-        if is_first && value > 0 {
-            self.expect_earlier_total(value);
+        if is_first && total > 0 {
+            self.expect_earlier_total(total);
         }
-        // Each lookup beyond the limit makes a handle that knows no earlier total.
-        if self.is_overflow.load(Ordering::Relaxed) {
-            return;
-        }
-        let previous_max = self.max_absolute.fetch_max(value, Ordering::Relaxed);
-        if value < previous_max && !self.lease.add(0) && self.forget_expired_total(previous_max) {
-            return self.raise_to(value);
-        }
-        self.add(value.saturating_sub(previous_max));
+        self.record_or_restore(|| self.try_advance_to(total));
     }
 
-    /// Lets an expired series restart from zero, because its total has fallen below `max`. Returns
-    /// `false` if the series has not expired, or another thread has changed the total.
-    #[cold]
-    fn forget_expired_total(&self, max: u64) -> bool {
-        let mut registration = self.registration.lock();
-        // Relaxed: as in `raise_to`. `restore` reads the value under the same lock.
-        let is_forgotten = registration.slot.is_none()
-            && self
-                .max_absolute
-                .compare_exchange(max, 0, Ordering::Relaxed, Ordering::Relaxed)
-                .is_ok();
-        if is_forgotten {
-            registration.idle = IdleState::default();
+    /// Returns `false` if the series must be restored first.
+    fn try_advance_to(&self, total: u64) -> bool {
+        // Relaxed: the lock orders all accesses in this function.
+        let registration = self.registration.lock();
+        let Some(slot) = registration.slot.clone() else {
+            if total < self.total_at_expiry(&registration) {
+                // The source has reset, so the series restarts from zero.
+                self.max_absolute.store(0, Ordering::Relaxed);
+            }
+            return false;
+        };
+        // The totals of several label sets do not add up.
+        if self.is_overflow.load(Ordering::Relaxed) {
+            return true;
         }
-        is_forgotten
+        self.max_absolute.fetch_max(total, Ordering::Relaxed);
+        self.last_absolute.store(total, Ordering::Relaxed);
+        drop(registration);
+
+        // The series cannot expire while it has this native handle.
+        let counter: Counter = slot.into_handle().expect("the series is a counter");
+        counter.advance_to(total);
+        // Claiming the lease cancels an expiry whose cut may lack the update.
+        self.lease.add(0);
+        true
     }
 
     #[cold]
@@ -336,7 +369,11 @@ impl Handle<Gauge> {
     #[cold]
     #[inline(never)]
     fn change_slow(&self, change: GaugeChange) {
-        self.record_or_restore(|| self.lease.change_gauge(change));
+        let change_balance = || {
+            let (name, labels) = (self.key.name(), self.key.labels());
+            self.registrar.change_balance(name, labels, BeyondLimit::Drop, change)
+        };
+        self.record_or_restore(|| self.lease.change_gauge(change) || change_balance());
     }
 }
 
@@ -344,8 +381,10 @@ impl Handle<Histogram> {
     #[inline(always)]
     pub(super) fn record_n(&self, value: f64, n: u64) {
         match self.plain_values.conversion.to_integer_fast(value) {
-            Some(recorded) => self.record_integer(recorded, n),
-            None => self.record_special(value, n),
+            Some(recorded) if self.rounding.is_in_bucket_of(recorded, value) => {
+                self.record_integer(recorded, n);
+            }
+            _ => self.record_special(value, n),
         }
     }
 
@@ -362,12 +401,13 @@ impl Handle<Histogram> {
         self.record_or_restore(|| self.lease.record(recorded, n));
     }
 
-    /// Records a value that is not a small whole number of the unit, or that may have an exemplar.
+    /// Records a value that is not a small whole number of the unit, that is very near a bound, or
+    /// that may have an exemplar.
     #[cold]
     #[inline(never)]
     fn record_special(&self, value: f64, n: u64) {
-        let Some(recorded) = self.conversion.to_integer(value) else {
-            return self.record_omitted(self.conversion.to_exported(value), n);
+        let Some(recorded) = self.rounding.to_integer(value) else {
+            return self.record_omitted(self.rounding.to_exported(value), n);
         };
         match current_trace() {
             Some(ids) => self.record_or_restore(|| self.lease.record_traced(recorded, n, ids)),

@@ -124,7 +124,7 @@ macro_rules! impl_version {
             }
 
             fn absolute(&self, value: u64) {
-                self.0.raise_to(value);
+                self.0.advance_to(value);
             }
         }
 

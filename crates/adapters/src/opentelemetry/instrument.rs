@@ -2,17 +2,20 @@
 
 use super::record::Record;
 use crate::cache::HASHER;
-use crate::registrar::{BeyondLimit, Conversion, NativeMetric, Registrar, ResolvedSeries};
+use crate::registrar::{
+    BeyondLimit, Conversion, NativeMetric, Registrar, ResolvedSeries, Rounding,
+};
 #[cfg(feature = "opentelemetry-bound")]
 use crate::series_cache::EndFlag;
 use crate::series_cache::SeriesCache;
-use opentelemetry::KeyValue;
 #[cfg(feature = "opentelemetry-bound")]
 use opentelemetry::metrics::BoundSyncInstrument;
 use opentelemetry::metrics::SyncInstrument;
+use opentelemetry::{KeyValue, Value};
 use std::borrow::Cow;
 use std::hash::BuildHasher as _;
 use std::sync::Arc;
+use tachometer_engine::adapter::GaugeChange;
 
 /// One instrument, with a cache that maps attributes to its series. `M` is the metric type, and `F`
 /// is the `Record` implementation that records a value in it.
@@ -46,17 +49,19 @@ impl<M: NativeMetric + Send + Sync, F> Instrument<M, F> {
         read: impl Fn(&ResolvedSeries<M>) -> R,
     ) -> Option<R> {
         let create = || {
-            let values: Vec<_> = attributes.iter().map(|pair| pair.value.as_str()).collect();
-            let keys = attributes.iter().map(|pair| pair.key.as_str());
-            let labels = keys.zip(values.iter().map(|value| &**value));
+            let values = texts_of(attributes);
+            let labels = labels_of(attributes, &values);
+            let booleans = labels.clone().zip(attributes);
+            let booleans = booleans.filter(|(_, pair)| matches!(pair.value, Value::Bool(_)));
+            let kept = Vec::from_iter(booleans.map(|(label, _)| label));
             let mut resolved =
-                self.registrar.find_or_register::<M>(&self.name, labels, beyond_limit)?;
+                self.registrar.find_or_register::<M>(&self.name, labels, &kept, beyond_limit)?;
             // Instruments with the same name may have different units, such as seconds and
             // milliseconds. If both convert to the same recorded unit, use this instrument's scale.
             if let Some(conversion) = self.conversion
-                && conversion.unit == resolved.conversion.unit
+                && conversion.unit == resolved.rounding.conversion.unit
             {
-                resolved.conversion = conversion;
+                resolved.rounding = Rounding::of(resolved.slot.definition(), conversion);
             }
             let key =
                 self.registrar.may_cache(&resolved, self.series.len()).then(|| attributes.into());
@@ -67,6 +72,27 @@ impl<M: NativeMetric + Send + Sync, F> Instrument<M, F> {
         let is_key = |key: &Arc<[KeyValue]>| **key == *attributes;
         self.series.with_or_insert(hash, is_key, |resolved| read(resolved), create)
     }
+
+    /// Notes that an up-down counter adds `amount` to its overflow series. Returns `false` instead
+    /// if `attributes` no longer belong there.
+    #[cold]
+    fn note_overflow(&self, attributes: &[KeyValue], amount: f64) -> bool {
+        let (values, change) = (texts_of(attributes), GaugeChange::Add(amount));
+        let labels = labels_of(attributes, &values);
+        self.registrar.change_balance(&self.name, labels, BeyondLimit::Overflow, change)
+    }
+}
+
+fn texts_of(attributes: &[KeyValue]) -> Vec<Cow<'_, str>> {
+    attributes.iter().map(|pair| pair.value.as_str()).collect()
+}
+
+/// Pairs the keys of `attributes` with `values`, which are their [`texts_of`].
+fn labels_of<'a>(
+    attributes: &'a [KeyValue],
+    values: &'a [Cow<'a, str>],
+) -> impl Iterator<Item = (&'a str, &'a str)> + Clone {
+    attributes.iter().map(|pair| pair.key.as_str()).zip(values.iter().map(|value| &**value))
 }
 
 impl<M, T, F> SyncInstrument<T> for Instrument<M, F>
@@ -77,12 +103,25 @@ where
 {
     fn measure(&self, value: T, attributes: &[KeyValue]) {
         let refused = &self.registrar.refused;
-        let record =
-            |resolved: &ResolvedSeries<M>| self.record.record(resolved, value, &self.registrar);
         if !self.record.accepts(value) {
-            refused.value.inc();
-        } else if self.with_series(attributes, F::BEYOND_LIMIT, record).is_none() {
-            refused.conflict.inc();
+            return refused.value.inc();
+        }
+        let try_record = |resolved: &ResolvedSeries<M>| {
+            if let Some(amount) = self.record.signed_amount(value)
+                && resolved.is_overflow
+                && !self.note_overflow(attributes, amount)
+            {
+                return false;
+            }
+            self.record.record(resolved, value, &self.registrar);
+            true
+        };
+        loop {
+            match self.with_series(attributes, F::BEYOND_LIMIT, try_record) {
+                Some(true) => return,
+                Some(false) => {}
+                None => return refused.conflict.inc(),
+            }
         }
     }
 
@@ -127,10 +166,11 @@ where
     F: Record<M, T>,
 {
     fn measure(&self, value: T) {
-        if self.ended.is_set() {
+        let Instrument { record, registrar, .. } = &self.instrument;
+        let has_balance = record.signed_amount(value).is_some() && self.resolved.is_overflow;
+        if self.ended.is_set() || has_balance {
             return self.measure_unbound(value);
         }
-        let Instrument { record, registrar, .. } = &self.instrument;
         record.record(&self.resolved, value, registrar);
     }
 }

@@ -4,7 +4,7 @@ use super::exporter;
 use super::instrument::Instrument;
 use super::observable::ObservableInstrument;
 use super::observation::Reporter;
-use super::record::{AddFloat, RecordUnscaled, add, add_signed, record_float, record_integer};
+use super::record::{AddFloat, AddSigned, RecordUnscaled, add, record_float, record_integer};
 use crate::cache::{Cache, HASHER};
 use crate::registrar::{Conversion, NativeMetric, Registrar, ResolvedSeries};
 use opentelemetry::metrics::{
@@ -205,7 +205,7 @@ impl InstrumentProvider for ScopedMeter {
     instruments! {
         u64_counter: Counter<u64>, Counter, add;
         f64_counter: Counter<f64>, FloatCounter, AddFloat;
-        i64_up_down_counter: UpDownCounter<i64>, UpDownCounter, add_signed;
+        i64_up_down_counter: UpDownCounter<i64>, UpDownCounter, AddSigned;
         f64_up_down_counter: UpDownCounter<f64>, Gauge, AddFloat;
         u64_gauge: Gauge<u64>, Gauge, set!(u64);
         i64_gauge: Gauge<i64>, Gauge, set!(i64);

@@ -2,7 +2,9 @@
 
 use crate::registrar::{BeyondLimit, NativeMetric, Registrar, ResolvedSeries};
 use tachometer_engine::adapter::{OmittedValues, current_trace};
-use tachometer_engine::{Counter, FloatCounter, FloatHistogram, Gauge, Histogram, UpDownCounter};
+use tachometer_engine::{
+    Counter, FloatCounter, FloatHistogram, Gauge, Histogram, Kind, UpDownCounter,
+};
 
 /// Records an OpenTelemetry value of type `T` in a series of type `M`.
 pub(super) trait Record<M: NativeMetric, T>: Copy + Send + Sync + 'static {
@@ -12,6 +14,12 @@ pub(super) trait Record<M: NativeMetric, T>: Copy + Send + Sync + 'static {
     #[inline(always)]
     fn accepts(self, _value: T) -> bool {
         true
+    }
+
+    /// For an up-down counter, returns the amount by which `value` changes it.
+    #[inline(always)]
+    fn signed_amount(self, _value: T) -> Option<f64> {
+        None
     }
 
     fn record(self, resolved: &ResolvedSeries<M>, value: T, registrar: &Registrar);
@@ -40,6 +48,11 @@ macro_rules! impl_add_float {
             #[inline(always)]
             fn accepts(self, value: f64) -> bool {
                 ($minimum..=f64::MAX).contains(&value)
+            }
+
+            #[inline(always)]
+            fn signed_amount(self, value: f64) -> Option<f64> {
+                (<$metric>::KIND == Kind::Gauge).then_some(value)
             }
 
             #[inline(always)]
@@ -91,9 +104,20 @@ pub(super) fn add(resolved: &ResolvedSeries<Counter>, value: u64, _: &Registrar)
     resolved.metric.add(value);
 }
 
-#[inline]
-pub(super) fn add_signed(resolved: &ResolvedSeries<UpDownCounter>, value: i64, _: &Registrar) {
-    resolved.metric.add(value);
+/// A `Record` implementation that adds integers to an up-down counter.
+#[derive(Clone, Copy)]
+pub(super) struct AddSigned;
+
+impl Record<UpDownCounter, i64> for AddSigned {
+    #[inline(always)]
+    fn signed_amount(self, value: i64) -> Option<f64> {
+        Some(value as f64)
+    }
+
+    #[inline(always)]
+    fn record(self, resolved: &ResolvedSeries<UpDownCounter>, value: i64, _: &Registrar) {
+        resolved.metric.add(value);
+    }
 }
 
 /// Records an integer without converting it to a float, which could round it.
@@ -103,13 +127,13 @@ pub(super) fn record_integer<const IS_TRACED: bool>(
     value: u64,
     registrar: &Registrar,
 ) {
-    let recorded = match resolved.conversion.scale {
+    let recorded = match resolved.rounding.conversion.scale {
         1.0 => Some(value),
         scale => value.checked_mul(scale as u64),
     };
     match recorded {
         Some(recorded) => observe::<IS_TRACED>(&resolved.metric, recorded),
-        None => record_omitted(resolved, resolved.conversion.to_exported(value as f64), registrar),
+        None => record_omitted(resolved, resolved.rounding.to_exported(value as f64), registrar),
     }
 }
 
@@ -119,9 +143,9 @@ pub(super) fn record_float<const IS_TRACED: bool>(
     value: f64,
     registrar: &Registrar,
 ) {
-    match resolved.conversion.to_integer(value) {
+    match resolved.rounding.to_integer(value) {
         Some(recorded) => observe::<IS_TRACED>(&resolved.metric, recorded),
-        None => record_omitted(resolved, resolved.conversion.to_exported(value), registrar),
+        None => record_omitted(resolved, resolved.rounding.to_exported(value), registrar),
     }
 }
 

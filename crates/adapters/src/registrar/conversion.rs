@@ -58,6 +58,20 @@ impl Conversion {
         value / (self.unit.divisor() as f64 / self.scale)
     }
 
+    /// Like `to_exported`, but keeps the decimal digits, which show in the label `le`. A division
+    /// would turn 1.1 ms into 0.0011000000000000001 s.
+    pub(crate) fn to_exported_bound(self, bound: f64) -> f64 {
+        let divisor = self.unit.divisor() as f64 / self.scale;
+        let shifted = || {
+            let text = format!("{bound:e}");
+            let (digits, exponent) = text.split_once('e')?;
+            let exponent = exponent.parse::<i32>().ok()? - divisor.log10().round() as i32;
+            format!("{digits}e{exponent}").parse().ok()
+        };
+        // Only units of time have such a divisor, which is a power of ten.
+        (divisor > 1.0).then(shifted).flatten().unwrap_or(bound / divisor)
+    }
+
     /// Scales `value` and rounds it to the nearest integer. Returns `None` if that is not a `u64`,
     /// or is beyond the tolerance.
     #[inline]

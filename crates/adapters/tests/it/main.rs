@@ -2,7 +2,9 @@
 
 mod allocations;
 mod any_value;
+mod beyond_limit;
 mod bodies;
+mod bounds;
 mod clock_change;
 mod exemplars;
 #[cfg(unix)]

@@ -1,6 +1,7 @@
 //! Tests the series that are exported for updates made with the macros of the `metrics` crate.
 
 use metrics::{Unit, counter, describe_counter, describe_histogram, gauge, histogram};
+use std::sync::atomic::{AtomicU64, Ordering};
 use tachometer::facade::metrics::Recorder;
 use tachometer::limits::{DEGRADATION_QUIET, MAX_LABEL_VALUE_BYTES};
 use tachometer::{ManualClock, Precision, Registry, RegistrySettings};
@@ -229,6 +230,7 @@ fn threads_that_race_to_create_series_lose_nothing() {
     const THREADS: u64 = 8;
     const ROUNDS: u64 = 200;
     let (registry, recorder) = recorder();
+    let source = AtomicU64::new(0);
     std::thread::scope(|scope| {
         for _ in 0..THREADS {
             scope.spawn(|| {
@@ -237,7 +239,7 @@ fn threads_that_race_to_create_series_lose_nothing() {
                         counter!("c", "i" => i.to_string()).increment(1);
                         histogram!("h", "i" => (i % 7).to_string()).record(i as f64);
                         gauge!("g").increment(1.0);
-                        counter!("up").absolute(i);
+                        counter!("up").absolute(source.fetch_add(1, Ordering::SeqCst));
                     }
                 });
             });
@@ -251,7 +253,7 @@ fn threads_that_race_to_create_series_lose_nothing() {
     assert_eq!(histogram.count(), THREADS * ROUNDS);
     assert_eq!(histogram.sum_exported(), (THREADS * (ROUNDS * (ROUNDS - 1) / 2)) as f64);
     assert_eq!(snapshot.gauge("g").unwrap(), (THREADS * ROUNDS) as f64);
-    assert_eq!(snapshot.counter("up").unwrap(), ROUNDS - 1);
+    assert_eq!(snapshot.counter("up").unwrap(), THREADS * ROUNDS - 1);
 }
 
 #[test]

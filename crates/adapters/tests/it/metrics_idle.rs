@@ -428,3 +428,29 @@ fn no_update_is_lost_while_series_expire_concurrently() {
         assert_eq!((counter_total, histogram_sum), (sum, u128::from(sum) * 1_000_000_000));
     });
 }
+
+#[test]
+fn an_absolute_counter_follows_its_source_through_a_reset_and_an_expiry() {
+    let test = Fixture::new(IDLE_TIMEOUT);
+    let set = |total| test.with_recorder(|| counter!("absolute_total").absolute(total));
+    [0, 1_000, 5, 7, 20].into_iter().for_each(set);
+    assert_eq!(test.snapshot_after(SECOND).counter("absolute_total"), Ok(1_020));
+    let expired = test.forget_idle_series();
+    assert_eq!(series_count(&expired, "absolute_total"), 0);
+    set(23);
+    let now = test.snapshot_after(SECOND);
+    assert_eq!(now.since(&expired).counter("absolute_total"), Ok(3));
+    set(30);
+    assert_eq!(test.snapshot_after(SECOND).since(&now).counter("absolute_total"), Ok(7));
+}
+
+#[test]
+fn an_absolute_zero_only_declares_a_counter() {
+    let test = Fixture::new(IDLE_TIMEOUT);
+    let jobs = test.with_recorder(|| counter!("jobs_total"));
+    for _ in 0..5 {
+        jobs.absolute(0);
+        jobs.increment(10);
+    }
+    assert_eq!(test.snapshot_after(SECOND).counter("jobs_total"), Ok(50));
+}

@@ -302,3 +302,27 @@ fn forking_is_safe_while_the_process_is_read() {
         });
     });
 }
+
+#[test]
+fn a_metric_of_the_application_is_not_shared_with_the_built_in_one() {
+    use opentelemetry::metrics::MeterProvider as _;
+    use tachometer::facade::{metrics::Recorder, opentelemetry::MeterProvider};
+    const NAME: &str = "process_minor_page_faults_total";
+    for (way, is_first) in (0..4).flat_map(|way| [(way, false), (way, true)]) {
+        let registry = Registry::new();
+        let recorder = Recorder::new(&registry).unwrap();
+        let meter = MeterProvider::new(&registry).unwrap().meter("test");
+        if !is_first {
+            process::register(&registry).unwrap();
+        }
+        match way {
+            0 => registry.counter(NAME, "Ours.").unwrap().add(7),
+            1 => metrics::with_local_recorder(&recorder, || metrics::counter!(NAME).increment(7)),
+            2 => meter.u64_counter(NAME).build().add(7, &[]),
+            _ => registry.scope([("a", "b")]).unwrap().counter(NAME, "Ours.").unwrap().add(7),
+        }
+        process::register(&registry).unwrap();
+        let now = test_support::manual_engine(&registry).refresh();
+        assert_eq!(now.counter(NAME), Ok(7), "way {way}, first: {is_first}");
+    }
+}

@@ -444,7 +444,7 @@ impl SlotGuard {
 
     /// Returns the definition that the slot was allocated for.
     #[inline]
-    pub(crate) fn definition(&self) -> &Arc<Definition> {
+    pub fn definition(&self) -> &Arc<Definition> {
         &self.registration.definition
     }
 
