@@ -10,7 +10,7 @@ use crate::proto::{Metric, MetricFamily, MetricType};
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Once};
-use tachometer_engine::adapter::{attached, when_running};
+use tachometer_engine::adapter::{shared, when_running};
 use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_engine::external::{CollectedFamily, CollectedValue, add_publishing_collector};
 use tachometer_engine::standalone::{Busy, Description, Inclusion};
@@ -72,14 +72,14 @@ impl Registry {
     ///   because the engine cannot tell whether it reads the same totals as before. A series that
     ///   it omits from up to 240 snapshots continues, unless its value has fallen.
     pub fn include_in(&self, target: &tachometer_engine::Registry) {
-        let new_bridge = || Bridge { source: self.clone(), add_target_once: Once::new() };
+        let new_bridge = |_: &_| Bridge { source: self.clone(), add_target_once: Once::new() };
         // The target owns the bridge, and keeps one bridge per included registry.
-        let bridge = attached(target, &self.address().to_string(), new_bridge);
+        let (bridge, target) = shared(target, &self.address().to_string(), new_bridge);
         let _no_fork = Busy::enter();
         bridge.add_target_once.call_once(|| {
             let bridge = Arc::downgrade(&bridge);
             let registry = target.downgrade();
-            when_running(target, move || {
+            when_running(&target, move || {
                 if let Some(bridge) = bridge.upgrade() {
                     bridge.source.add_target(Target { id: bridge.id(), registry });
                 }

@@ -47,12 +47,12 @@ use std::borrow::Cow;
 use std::fs::{self, File};
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant, SystemTime};
 use tachometer_catalogue::process::{ProcessMetrics, StarvationMetrics};
 use tachometer_engine::adapter::{
-    attached, copied_counter, declare_bundle, giving_way, had_snapshot, when_running,
+    copied_counter, declare_bundle, giving_way, had_snapshot, loosely_attached, shared,
+    when_running,
 };
 use tachometer_engine::declare::Bundle;
 use tachometer_engine::diagnostics::{Level, log_message};
@@ -93,41 +93,36 @@ pub fn register(registry: &Registry) -> Result<(), Error> {
 /// # Errors
 /// See [`register`].
 pub fn register_at(registry: &Registry, directory: &Path) -> Result<(), Error> {
-    // `attached` returns the one value of this type that the registry's scope stores.
-    let registered = attached(registry, "", RegisteredDirectories::default);
-    let mut directories = registered.directories.lock();
+    let registered = loosely_attached::<RegisteredDirectories>(registry);
+    let mut directories = registered.0.lock();
+    directories.retain(|directory| directory.strong_count() > 0);
     let identity = Procfs::new(directory).identity();
-    let is_same = |other: &PathBuf| {
-        other == directory || identity.is_some() && Procfs::new(other).identity() == identity
+    let is_same = |other: &Arc<PathBuf>| {
+        **other == directory || identity.is_some() && Procfs::new(other).identity() == identity
     };
-    if !directories.iter().any(is_same) {
-        add_collector(registry, directory, registered.count.clone())?;
-        directories.push(directory.to_owned());
+    let known = directories.iter().filter_map(Weak::upgrade).find(is_same);
+    let directory = known.as_deref().map_or(directory, PathBuf::as_path);
+    // The collector of a process stays until the last scope that has registered it is unregistered.
+    let (path, registry) = shared(registry, &format!("{directory:?}"), |_| directory.to_owned());
+    if !known.as_ref().is_some_and(|known| Arc::ptr_eq(known, &path)) {
+        add_collector(&registry, directory)?;
+        directories.push(Arc::downgrade(&path));
     }
     Ok(())
 }
 
 /// The directories that are read for one scope of a registry.
 #[derive(Default)]
-struct RegisteredDirectories {
-    directories: ForkLock<Vec<PathBuf>>,
-    /// Their number, which a snapshot reads without waiting. Relaxed: it publishes no other data.
-    count: Arc<AtomicUsize>,
-}
+struct RegisteredDirectories(ForkLock<Vec<Weak<PathBuf>>>);
 
 /// Registers a series for each readable value, and a callback that updates the series before each
 /// snapshot.
-fn add_collector(
-    registry: &Registry,
-    directory: &Path,
-    directories: Arc<AtomicUsize>,
-) -> Result<(), Error> {
+fn add_collector(registry: &Registry, directory: &Path) -> Result<(), Error> {
     let mut procfs = Procfs::new(directory);
     let declarations = declarations();
     let is_older = had_snapshot(registry) || !procfs.is_self;
     let register = |figure| Handle::register(registry, &declarations, figure, is_older);
     let handles = procfs.read().into_iter().map(register).collect::<Result<Vec<_>, _>>()?;
-    directories.fetch_add(1, Relaxed);
     for declaration in &declarations {
         declare_bundle(registry, declaration);
     }
@@ -138,7 +133,6 @@ fn add_collector(
         pauses,
         pid: std::process::id(),
         handles,
-        directories,
         has_warned: false,
     };
     let state = Arc::new(ForkLock::new(state));
@@ -204,8 +198,6 @@ struct ProcessSeries {
     pid: u32,
     /// One handle for each element of a `Reading`, in the same order.
     handles: Vec<Handle>,
-    /// The number of directories in the scope. They share their series, so none of several may end one.
-    directories: Arc<AtomicUsize>,
     has_warned: bool,
 }
 
@@ -255,7 +247,6 @@ impl ProcessSeries {
                     counter.add((total as u64).saturating_sub(*previous_total));
                     *previous_total = total as u64;
                 }
-                (Handle::Counter(..), None) if self.directories.load(Relaxed) > 1 => {}
                 (Handle::Counter(counter, _), None) => {
                     counter.unregister();
                     *handle = Handle::Ended;

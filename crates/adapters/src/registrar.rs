@@ -21,8 +21,8 @@ use std::collections::{HashMap, HashSet};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use tachometer_engine::adapter::{
-    FamilySize, OmittedValues, SlotGuard, Watch, attached, configured_family_limit, register_slot,
-    scope_without_overridden, unbind,
+    FamilySize, OmittedValues, SlotGuard, Watch, configured_family_limit, register_slot,
+    scope_without_overridden, shared, unbind,
 };
 use tachometer_engine::columns::is_histogram;
 use tachometer_engine::diagnostics::{Level, log_message};
@@ -201,6 +201,7 @@ impl Registrar {
     /// Creates the state of one adapter. `adapter` is the adapter's name, such as `metrics` or
     /// `opentelemetry`.
     pub(crate) fn new(registry: &Registry, adapter: &'static str) -> Result<Registrar, Error> {
+        let (table, registry) = &shared(registry, adapter, |_| ForkLock::default());
         Ok(Registrar {
             registry: registry.downgrade(),
             scope: registry.constant_labels().to_vec(),
@@ -209,7 +210,7 @@ impl Registrar {
             ignores_case: adapter == "opentelemetry",
             refused: RefusalCounters::new(registry, adapter)?,
             unexported: Registry::new(),
-            table: attached(registry, adapter, ForkLock::default),
+            table: Arc::clone(table),
         })
     }
 

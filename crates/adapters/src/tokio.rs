@@ -30,7 +30,7 @@
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
-use tachometer_engine::adapter::{attached, copied_counter, forks, had_snapshot};
+use tachometer_engine::adapter::{copied_counter, forks, had_snapshot, shared};
 use tachometer_engine::{Counter, Error, Registry, Unit};
 use tachometer_support::sync::ForkLock;
 use tokio::runtime::Handle;
@@ -43,8 +43,8 @@ use tokio::task::JoinHandle;
 /// Returns an error if one of the metrics is already registered with a different definition, or if
 /// there are too many series.
 pub fn register(registry: &Registry, handle: &Handle) -> Result<(), Error> {
-    // `attached` returns the one value of this type that the registry's scope stores.
-    let registered = attached(registry, "", RegisteredRuntimes::default);
+    // `shared` returns the one value of this type that the registry's scope stores.
+    let (registered, registry) = &shared(registry, "", |_| RegisteredRuntimes::default());
     let mut has_collector = registered.has_collector.lock();
     if registered.runtimes.lock().iter().any(|runtime| runtime.handle.id() == handle.id()) {
         return Ok(());

@@ -7,7 +7,7 @@
 //! - A [`Watch`] reports that a series was unregistered.
 //! - [`current_trace`] returns the IDs for an exemplar.
 //! - [`giving_way`] registers the metrics of a probe or collector, whose names the application may use.
-//! - [`attached`] keeps an adapter's state in a registry, so that installing the adapter twice
+//! - [`shared`] keeps an adapter's state in a registry, so that installing the adapter twice
 //!   finds the same series.
 
 pub use crate::aggregate::losses::ADAPTER_REFUSALS;
@@ -24,7 +24,7 @@ pub use crate::record::outlet::{CounterOutlet, HistogramOutlet};
 pub use crate::record::stages::list_if_slow;
 pub use crate::record::timing::nanoseconds_of;
 pub use crate::registry::amendments::{Amendments, add_amending_collector};
-pub use crate::registry::attached::{attached, attached_to_root, loosely_attached};
+pub use crate::registry::attached::{attached, attached_to_root, loosely_attached, shared};
 pub use crate::registry::carried::{Carried, carried, carrying};
 pub use crate::registry::collectors::{
     add_named_collector, add_weak_collector, keep_while_running, when_running,
@@ -37,7 +37,7 @@ pub use crate::registry::giving_way::giving_way;
 pub use crate::registry::idle::{ExpiryAction, IdleState, Sweep, SweepContext};
 pub use crate::registry::start_times::had_snapshot;
 pub use crate::registry::watch::Watch;
-pub use crate::registry::{SlotGuard, declare_bundle, scope_without_overridden};
+pub use crate::registry::{SlotGuard, declare_bundle, scope_without_overridden, with_new_owner};
 pub use crate::time::timer_clock::{TimerInstant, wall_time};
 pub use tachometer_kernel::cohorts::Cohorts;
 pub use tachometer_kernel::locks::forks;

@@ -11,7 +11,7 @@ pub use crate::unit::{UNITS, Unit, time_unit};
 
 use crate::error::Error;
 use crate::limits::{MAX_ADAPTER_BUCKETS, MAX_BUCKETS, MAX_HELP_BYTES};
-use crate::names::check_metric_name;
+use crate::names::{check_metric_name, has_unit};
 use crate::summary::{check_summary, settings_of};
 use crate::unit::{NANOS_PER_SECOND, TIME_UNITS, unit_suffix};
 use std::borrow::Cow;
@@ -205,15 +205,13 @@ impl DefinitionExt for Definition {
         }
         if let Some(unit) = self.unit.suffix()
             && !self.may_omit_unit_suffix()
+            && !has_unit(&self.name, &format!("_{unit}"))
         {
-            let stem = self.name.strip_suffix("_total").unwrap_or(&self.name);
-            if !stem.strip_suffix(unit).is_some_and(|stem| stem.ends_with('_')) {
-                return invalid_name(format!(
-                    "its unit is {:?}, so it must end in _{unit} (a counter: _{unit}_total); \
+            return invalid_name(format!(
+                "its unit is {:?}, so it must end in _{unit} (a counter: _{unit}_total); \
                      values are exported in {unit}",
-                    self.unit
-                ));
-            }
+                self.unit
+            ));
         }
         if self.help.len() > MAX_HELP_BYTES {
             return Err(Error::TooMany {

@@ -6,9 +6,10 @@ use crate::series::Series;
 use crate::series::summary::Clients;
 use crate::timeline::Timeline;
 use std::panic::AssertUnwindSafe;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use tachometer_engine::adapter::{Amendments, Carried};
 use tachometer_engine::{Error, WeakRegistry};
+use tachometer_support::sync::Mutex;
 
 /// The data that [`Groups::group`](super::Groups::group) attaches to a scope, so that a probe that
 /// is registered there joins the table.
@@ -17,11 +18,18 @@ pub(crate) struct GroupScope {
     name: Arc<str>,
     /// Why the name is invalid.
     error: Option<Error>,
+    /// The latest row that was added through this scope. Without one, the scope only names its group.
+    row: AssertUnwindSafe<Mutex<Option<Weak<Group>>>>,
 }
 
 impl GroupScope {
     pub(super) fn new(table: Arc<Table>, name: &str, error: Option<Error>) -> GroupScope {
-        GroupScope { table: AssertUnwindSafe(table), name: name.into(), error }
+        GroupScope {
+            table: AssertUnwindSafe(table),
+            name: name.into(),
+            error,
+            row: Default::default(),
+        }
     }
 
     /// Returns the registry scope of the series that the node's groups share, and those series.
@@ -38,14 +46,23 @@ impl GroupScope {
         let group =
             Arc::new(Group::new(self.name.clone(), &self.table.remainder.series, is_polled));
         self.table.shards.insert(&group);
+        *self.row.lock() = Some(Arc::downgrade(&group));
         Ok(RowHandle { table: AssertUnwindSafe(self.table.clone()), group })
     }
 }
 
 impl Carried for GroupScope {
-    fn unregister(&self) {
-        if let Some(group) = self.table.shards.remove(&self.name, |_| true) {
-            group.collect();
+    fn unregister(&self) -> bool {
+        let own = self.row.lock().clone();
+        let is_own = |group: &Arc<Group>| {
+            own.as_ref().is_none_or(|own| std::ptr::eq(own.as_ptr(), Arc::as_ptr(group)))
+        };
+        match self.table.shards.remove(&self.name, is_own) {
+            Some(group) => {
+                group.collect();
+                false
+            }
+            None => self.table.shards.with_row(&self.name, |_| ()).is_some(),
         }
     }
 }

@@ -26,7 +26,7 @@ pub(crate) use handle::{GroupScope, RowHandle};
 use group::scope_of;
 use std::sync::Arc;
 use table::Table;
-use tachometer_engine::adapter::{attached, carrying};
+use tachometer_engine::adapter::{carrying, shared};
 use tachometer_engine::{Error, Registry};
 use tachometer_support::sync::Mutex;
 
@@ -65,11 +65,11 @@ impl Groups {
     /// Fails like [`Probe::register`](crate::consensus::Probe::register), and if `registry` has the
     /// label `group` or `remainder`.
     pub fn register(registry: &Registry) -> Result<Groups, Error> {
-        let existing = attached(registry, "", Mutex::<Option<Arc<Table>>>::default);
+        let (existing, view) = shared(registry, "", |_| Mutex::<Option<Arc<Table>>>::default());
         let mut existing = existing.lock();
         let table = match &*existing {
             Some(table) => table.clone(),
-            None => existing.insert(Table::register(registry)?).clone(),
+            None => existing.insert(Table::register(&view)?).clone(),
         };
         Ok(Groups { registry: registry.clone(), table })
     }
@@ -77,7 +77,8 @@ impl Groups {
     /// Returns the scope in which to register the probe of the group `name`. That call reports an
     /// invalid name. A second probe of a group replaces the first.
     ///
-    /// The group ends when its probe or this scope is unregistered. A member that is only dropped
+    /// The group ends when its probe or this scope is unregistered, unless a probe that was
+    /// registered through another call of this method has replaced that probe. A member that is only dropped
     /// stays, and counts as stopped. Anything else in this scope, including a probe in a nested
     /// scope, has series of its own.
     pub fn group(&self, name: impl AsRef<str>) -> Registry {

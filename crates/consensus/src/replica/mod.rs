@@ -27,7 +27,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tachometer_catalogue::raft::{ElectionResult, NodeState};
 use tachometer_engine::adapter::refs::Owner;
-use tachometer_engine::adapter::{giving_way, wall_time};
+use tachometer_engine::adapter::{giving_way, wall_time, with_new_owner};
 use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_engine::{Error, Registry, Stamp};
 use tachometer_support::sync::Mutex;
@@ -180,7 +180,7 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
         let Some(registry) = self.registration.registry() else { return };
         let sampling = &self.timeline.sampling;
         let help = "Observations in the histograms whose values sampled timing has estimated.";
-        match giving_way(&registry)
+        match with_new_owner(&giving_way(&registry))
             .counter("raft_estimated_observations_total", help)
             .map(|it| sampling.enable(it))
         {
@@ -217,6 +217,9 @@ impl<Id: Clone + Ord + ToString> Replica<Id> {
     pub fn unregister(&self) {
         self.timeline.peers.count(|_| ());
         self.timeline.sampling.unregister();
+        if self.registration.is_replaced() {
+            return self.registration.unregister();
+        }
         self.operations.reset();
         self.condition.on_stopped(&self.series().condition);
         self.set_failure(None);

@@ -6,6 +6,7 @@ use crate::series::Series;
 use crate::timeline::Timeline;
 use std::any::Any;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use tachometer_engine::adapter::{
     Amendments, add_amending_collector, add_weak_collector, carried, loosely_attached,
 };
@@ -18,7 +19,13 @@ pub(crate) struct Registration {
     /// record into them too.
     pub series: Arc<Series>,
     row: Option<RowHandle>,
+    /// The probes that have the same series, and the number of this one among them.
+    probes: (Arc<ProbeCount>, u64),
 }
+
+/// The number of probes that were registered in a scope. Relaxed: it publishes no other data.
+#[derive(Default)]
+struct ProbeCount(AtomicU64);
 
 impl Registration {
     /// Registers a replica in `registry`. If that came from `Groups::group`, the replica gets a row
@@ -32,11 +39,22 @@ impl Registration {
             let row = scope.add_row(is_polled)?;
             let (registry, series) = scope.remainder();
             let timeline = row.timeline().clone();
-            return Ok((Registration { registry, series, row: Some(row) }, timeline));
+            return Ok((
+                Registration { registry, series, row: Some(row), probes: Default::default() },
+                timeline,
+            ));
         }
         let series = Series::register(registry)?;
         let timeline = Arc::new(Timeline::new(&series, None));
-        Ok((Registration { registry: registry.downgrade(), series, row: None }, timeline))
+        let count = loosely_attached::<ProbeCount>(registry);
+        let number = count.0.fetch_add(1, Relaxed) + 1;
+        let (registry, probes) = (registry.downgrade(), (count, number));
+        Ok((Registration { registry, series, row: None, probes }, timeline))
+    }
+
+    /// Returns `true` if a later probe sets the same gauges.
+    pub fn is_replaced(&self) -> bool {
+        self.probes.0.0.load(Relaxed) != self.probes.1
     }
 
     pub fn registry(&self) -> Option<Registry> {

@@ -9,6 +9,7 @@ use super::text::{Text, is_same};
 use crate::limits::{MAX_BUCKETS, MAX_HELP_BYTES, MAX_NAME_BYTES};
 use crate::record::mistakes::OTHER_UNITS;
 use crate::{Kind, Unit};
+use tachometer_model::names::is_label_name;
 
 /// Returns from a check with a message made of these parts.
 macro_rules! fail {
@@ -112,7 +113,7 @@ const fn list_exports(
 /// Panics if the prefix of `owner` is not valid.
 #[track_caller]
 pub const fn check_prefix(owner: &Struct) {
-    if !owner.prefix.is_empty() && !is_name(owner.prefix.as_bytes()) {
+    if !owner.prefix.is_empty() && !is_label_name(owner.prefix) {
         let mistake = Text::of(&["`", owner.prefix, "` is not a valid prefix; ", NAME_ADVICE]);
         panic!("{}", mistake.as_str());
     }
@@ -132,7 +133,7 @@ const fn check_field(owner: &Struct, index: usize, exports: &[Export]) -> Option
     if let Some(name) = field.name {
         // After a prefix, a name can start with a digit.
         let stand_in = if owner.prefix.is_empty() { "" } else { "a" };
-        if name.is_empty() || !is_name(Text::of(&[stand_in, name]).as_bytes()) {
+        if name.is_empty() || !is_label_name(Text::of(&[stand_in, name]).as_str()) {
             fail!("`", name, "` is not a valid metric name; ", NAME_ADVICE);
         }
     }
@@ -300,7 +301,7 @@ const fn check_labels(field: &Field, leaf: &Leaf, labels: &DynamicLabels) -> Opt
     let mut index = 0;
     while index < names.len() {
         let name = names[index];
-        if !is_name(name.as_bytes()) {
+        if !is_label_name(name) {
             fail!("`", name, "` is not a valid label name; ", NAME_ADVICE);
         }
         if is_same(name, "overflow")
@@ -328,15 +329,4 @@ const fn check_labels(field: &Field, leaf: &Leaf, labels: &DynamicLabels) -> Opt
         index += 1;
     }
     None
-}
-
-/// Whether `name` can be that of a label or of a declared metric.
-const fn is_name(mut name: &[u8]) -> bool {
-    if name.len() > MAX_NAME_BYTES || matches!(name, [] | [b'0'..=b'9', ..] | [b'_', b'_', ..]) {
-        return false;
-    }
-    while let [b'_' | b'0'..=b'9' | b'a'..=b'z' | b'A'..=b'Z', rest @ ..] = name {
-        name = rest;
-    }
-    name.is_empty()
 }

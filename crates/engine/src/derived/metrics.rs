@@ -9,7 +9,7 @@ use crate::registry::companions::peak_help;
 use crate::registry::configure::configured_family_limit;
 use crate::registry::early::EarlyMetric;
 use crate::registry::giving_way::GivesWay;
-use crate::registry::{declare_once, declare_unused};
+use crate::registry::{declare_once, declare_unused, with_new_owner};
 use crate::{Buckets, Error, Kind, MetricBuilder, Registry, SummarySettings, Unit};
 use std::collections::BTreeSet;
 use tachometer_kernel::sync::fork_lock::ForkLock;
@@ -240,6 +240,7 @@ fn register_all(
     prefix: &Text,
     adjust: &dyn for<'a> Fn(MetricBuilder<'a>) -> MetricBuilder<'a>,
 ) -> Result<Handles, Error> {
+    let registry = &with_new_owner(registry);
     let entries = entries(owner, prefix);
     // Check first, because even a series that is unregistered at once appears in a snapshot.
     let mut metrics = Vec::with_capacity(entries.len());

@@ -1,9 +1,9 @@
 //! Publishes metrics that are recorded elsewhere in this process, such as in another library's
 //! registry, with their types and buckets.
 
-use super::{ExternalValue, LabelPairs, Origin, Refusal, SeriesKey, Table, Update};
+use super::{Cause, ExternalValue, LabelPairs, Origin, Refusal, SeriesKey, Table, Update};
 use crate::limits::{MAX_BUCKETS, MAX_HELP_BYTES};
-use crate::{Definition, HistogramSnapshot, Kind, Registry, Unit};
+use crate::{Definition, Error, HistogramSnapshot, Kind, Registry, Unit};
 use std::sync::Arc;
 use tachometer_model::definition::{DefinitionExt as _, check_float_bounds, explicit_definition};
 use tachometer_model::snapshot::histogram::HistogramExt as _;
@@ -73,6 +73,25 @@ impl Collected {
                 family.write_to(update);
             }
         })
+    }
+
+    /// Cuts each of `families` down to `limit` series, and returns a refusal for each that had more.
+    /// The series that are already published stay, whatever their order.
+    #[inline]
+    pub(super) fn truncate(&self, families: &mut [CollectedFamily], limit: usize) -> Vec<Refusal> {
+        let mut refusals = Vec::new();
+        for CollectedFamily { name, series, .. } in families {
+            if series.len() > limit {
+                let what = format!("series of the collected metric {name:?} ({})", series.len());
+                let advice = "remove the label with the most values, or raise `family_limit`";
+                let error = Error::TooMany { what, limit, advice };
+                refusals.push(Refusal { name: name.clone(), cause: Cause::Invalid, error });
+                let (known, new): (Vec<_>, Vec<_>) = (series.drain(..))
+                    .partition(|(labels, _)| self.table.contains(SeriesKey::new(name, labels)));
+                series.extend(known.into_iter().chain(new).take(limit));
+            }
+        }
+        refusals
     }
 }
 

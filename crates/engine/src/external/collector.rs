@@ -9,6 +9,7 @@
 //! | A call panics or has no result | Are left out |
 //! | No call has returned since the previous snapshot | Stay until the result is [`MAX_COLLECTED_AGE`] old, and are then left out |
 //! | The collector or its scope is unregistered | End, and a call in progress has no effect |
+//! | It is unregistered while its replacement is registered | Are [resumed](super::succession) by the replacement |
 //!
 //! A total that was left out resumes when it is written again, so nothing is counted twice.
 
@@ -16,28 +17,30 @@ use super::{CollectedFamily, CollectedValue, LabelPairs, Publisher};
 use crate::limits::MAX_COLLECTED_AGE;
 use crate::registry::CollectorOutput;
 use crate::{Collector, Registry};
+use std::collections::HashMap;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 
 /// The series that one call of a [collector](Registry::collect) writes.
 ///
 /// A metric's name is written in full, with its unit and `_total`. Labels may be in any order. A
-/// series that is invalid, is written twice or conflicts with a registered one is refused, and
-/// monitoring is then reported as degraded. The other series are published.
+/// series is refused if it is invalid, is written twice, conflicts with a registered one, or gives its
+/// metric more series than the registry's limit for a family. Monitoring is then reported as
+/// degraded. The other series are published.
 #[derive(Debug)]
 pub struct Collection {
     families: Vec<CollectedFamily>,
+    /// The index of each of `families`, by name.
+    indexes: HashMap<String, usize, foldhash::fast::RandomState>,
 }
 
 impl Collection {
     /// Writes the current total of a [float counter](crate::Kind::FloatCounter). A total that is
     /// lower than the previous one means that its source has restarted from zero. One that is
-    /// negative or not finite counts as not written.
+    /// negative or not finite is refused.
     #[inline]
     pub fn counter(&mut self, name: &str, help: &str, labels: &[(&str, &str)], total: f64) {
-        if (0.0..f64::INFINITY).contains(&total) {
-            self.write(name, help, labels, CollectedValue::Counter(total));
-        }
+        self.write(name, help, labels, CollectedValue::Counter(total));
     }
 
     /// Writes the current value of a gauge.
@@ -52,8 +55,13 @@ impl Collection {
             labels.iter().map(|&(key, text)| (key.to_owned(), text.to_owned())).collect();
         // The labels are sorted because their order is part of a series' key in the table.
         labels.sort_unstable();
-        let (name, help) = (name.to_owned(), help.to_owned());
-        self.families.push(CollectedFamily { name, help, series: vec![(labels, value)] });
+        let index = self.indexes.get(name).copied().unwrap_or_else(|| {
+            let (name, help, index) = (name.to_owned(), help.to_owned(), self.families.len());
+            self.indexes.insert(name.clone(), index);
+            self.families.push(CollectedFamily { name, help, series: Vec::new() });
+            index
+        });
+        self.families[index].series.push((labels, value));
     }
 }
 
@@ -64,7 +72,8 @@ impl Registry {
     /// A snapshot has all series of one call or none. A series that a call does not write ends. A
     /// counter stays the same series from call to call, so its increases are right. All series get
     /// the labels of this [scope](Registry::scope), and end when the scope or the returned
-    /// [`Collector`] is unregistered.
+    /// [`Collector`] is unregistered. To replace a collector, register the new one first, through a
+    /// scope with the same labels. It then continues the counters of the old one.
     ///
     /// A snapshot waits for `write` up to [`CALLBACK_TIMEOUT`](crate::limits::CALLBACK_TIMEOUT).
     /// After that, logs and health reports identify the collector as `name`, and the snapshot has
@@ -94,8 +103,8 @@ impl Registry {
         name: &str,
         write: impl Fn(&mut Collection) + Send + Sync + 'static,
     ) -> Collector {
-        add_publishing_collector(self, name, move || {
-            let mut collection = Collection { families: Vec::new() };
+        add(self, name, Publisher::publish_limited, move || {
+            let mut collection = Collection { families: Vec::new(), indexes: HashMap::default() };
             write(&mut collection);
             Some(collection.families)
         })
@@ -103,16 +112,25 @@ impl Registry {
 }
 
 /// Like [`Registry::collect`], for a callback that returns whole families, or `None` if it cannot
-/// read them.
+/// read them. The number of its series has no limit.
 pub fn add_publishing_collector(
     registry: &Registry,
     name: &str,
     read: impl Fn() -> Option<Vec<CollectedFamily>> + Send + Sync + 'static,
 ) -> Collector {
-    let publisher = Arc::new(Publisher::new(registry));
+    add(registry, name, |publisher, families| publisher.publish(families), read)
+}
+
+fn add(
+    registry: &Registry,
+    name: &str,
+    publish: fn(&Publisher, &mut [CollectedFamily]),
+    read: impl Fn() -> Option<Vec<CollectedFamily>> + Send + Sync + 'static,
+) -> Collector {
+    let publisher = Arc::new(Publisher::of_collector(registry));
     let output = Arc::new(Output(publisher.clone()));
     let call = move || match catch_unwind(AssertUnwindSafe(&read)) {
-        Ok(Some(families)) => publisher.publish(&families),
+        Ok(Some(mut families)) => publish(&publisher, &mut families),
         Ok(None) => publisher.interrupt(),
         Err(panic) => {
             publisher.interrupt();

@@ -12,6 +12,7 @@ mod collector;
 mod key;
 mod publisher;
 mod reshape;
+mod succession;
 mod table;
 mod update;
 mod value;

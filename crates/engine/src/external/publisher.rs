@@ -1,10 +1,13 @@
 //! Publishes external values in a registry's snapshots, and reports the series that the registry
 //! refuses.
 
+use super::succession::{Legacy, Succession};
 use super::{Cause, Collected, CollectedFamily, Refusal};
 use crate::Registry;
 use crate::degraded::{Condition, Part, registry_condition};
 use crate::logging::Level;
+use crate::registry::attached::loosely_attached;
+use crate::registry::configure::configured_family_limit;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_kernel::locks;
@@ -28,9 +31,31 @@ struct State {
     /// When the current series were published, or `None` if they are left out.
     published_at: Option<Instant>,
     is_closed: bool,
+    /// `Some` for a collector.
+    succession: Option<Arc<Succession>>,
+    /// `Some` while the collector is an [heir](super::succession).
+    legacy: Option<Arc<Legacy>>,
 }
 
 impl State {
+    /// Replaces all series, and resumes those that an earlier collector has left.
+    #[inline]
+    fn update(&mut self, families: &[CollectedFamily]) -> Vec<Refusal> {
+        let collected = &mut self.collected;
+        let refusals = match &self.legacy {
+            Some(legacy) => legacy.lend(|totals| {
+                std::mem::swap(&mut collected.table.inherited, totals);
+                let refusals = collected.update(families);
+                std::mem::swap(&mut collected.table.inherited, totals);
+                refusals
+            }),
+            None => collected.update(families),
+        };
+        let has_conflict = refusals.iter().any(|refusal| refusal.cause == Cause::Conflict);
+        self.legacy = self.succession.as_ref().filter(|_| has_conflict).map(|it| it.join());
+        refusals
+    }
+
     #[inline]
     fn interrupt(&mut self) {
         self.published_at = None;
@@ -47,6 +72,17 @@ impl Publisher {
         Publisher::of(collected, registry)
     }
 
+    /// Like [`Publisher::new`], for a collector, which may [replace](super::succession) another.
+    #[inline]
+    pub(super) fn of_collector(registry: &Registry) -> Publisher {
+        let succession = loosely_attached::<Succession>(registry);
+        let publisher = Publisher::new(registry);
+        let mut state = publisher.state.lock();
+        (state.legacy, state.succession) = (Some(succession.join()), Some(succession));
+        drop(state);
+        publisher
+    }
+
     /// Like [`Publisher::new`], for a caller that omits a series only when it has ended.
     #[inline]
     pub(crate) fn without_gaps(registry: &Registry) -> Publisher {
@@ -55,8 +91,14 @@ impl Publisher {
 
     #[inline]
     fn of(collected: Collected, registry: &Registry) -> Publisher {
-        let state =
-            State { collected, refusal_condition: None, published_at: None, is_closed: false };
+        let state = State {
+            collected,
+            refusal_condition: None,
+            published_at: None,
+            is_closed: false,
+            succession: None,
+            legacy: None,
+        };
         Publisher { registry: registry.downgrade(), state: ForkLock::new(state) }
     }
 
@@ -74,11 +116,28 @@ impl Publisher {
     /// while resumes, unless its value has fallen.
     #[inline]
     pub fn publish(&self, families: &[CollectedFamily]) {
+        self.publish_with(|_, state| state.update(families));
+    }
+
+    /// Like [`Publisher::publish`], but refuses the series of a metric beyond the registry's limit for
+    /// a family.
+    #[inline]
+    pub(super) fn publish_limited(&self, families: &mut [CollectedFamily]) {
+        self.publish_with(|registry, state| {
+            let mut refusals =
+                state.collected.truncate(families, configured_family_limit(registry));
+            refusals.extend(state.update(families));
+            refusals
+        });
+    }
+
+    /// Calls `update`, and reports the refusals that it returns.
+    fn publish_with(&self, update: impl FnOnce(&Registry, &mut State) -> Vec<Refusal>) {
         let outcome = self.with_state(|registry, state| {
-            let State { collected, refusal_condition, published_at, .. } = state;
             // A series that an earlier reading lacked may still have been counting then.
-            collected.table.has_earlier_totals = registry.inner.had_snapshot();
-            let mut refusals = collected.update(families);
+            state.collected.table.has_earlier_totals = registry.inner.had_snapshot();
+            let mut refusals = update(registry, state);
+            let State { refusal_condition, published_at, .. } = state;
             *published_at = Some(Instant::now());
             // A duplicate of a process metric is not worth reporting.
             refusals.retain(|refusal| {
@@ -125,7 +184,11 @@ impl Publisher {
     #[inline]
     pub fn close(&self) {
         self.with_state(|_, state| {
-            state.collected.table.end();
+            state.legacy = None;
+            match &state.succession {
+                Some(succession) => succession.end(&mut state.collected.table),
+                None => state.collected.table.end(),
+            }
             state.is_closed = true;
         });
     }

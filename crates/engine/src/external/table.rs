@@ -14,12 +14,12 @@ use tachometer_model::external::{Baseline, StoreIndex, ValueStore, Values};
 use tachometer_model::layout::Start;
 
 /// The number of successful updates that may omit a series, which then still resumes.
-const MAX_MISSED_UPDATES: u32 = 240;
+pub(super) const MAX_MISSED_UPDATES: u32 = 240;
 /// The lowest value of [`Table::absent_limit`].
 const MIN_ABSENT_LIMIT: usize = 10_000;
 
 /// A map keyed by the bytes of a [`SeriesKey`].
-type ByKey<T> = HashMap<Box<[u8]>, T, foldhash::fast::RandomState>;
+pub(super) type ByKey<T> = HashMap<Box<[u8]>, T, foldhash::fast::RandomState>;
 
 /// Where the values of a [`Table`] come from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,6 +48,8 @@ pub struct Table {
     pub(super) series: ByKey<Entry>,
     /// The cumulative series that were omitted, and that resume if they return.
     pub(super) interrupted: ByKey<InterruptedSeries>,
+    /// The series of [earlier collectors](super::succession) that this update may resume.
+    pub(super) inherited: ByKey<InterruptedSeries>,
     /// Whether a series can still resume after a successful update has omitted it. Another process
     /// or library may omit a series that it is still counting, for example if a collector fails.
     pub(super) resumes_omitted: bool,
@@ -144,6 +146,7 @@ impl Table {
             published: Arc::new(ValueStore::new(origin == Origin::Scraped)),
             series: ByKey::default(),
             interrupted: ByKey::default(),
+            inherited: ByKey::default(),
             resumes_omitted: origin != Origin::Collected,
             absent_limit: MIN_ABSENT_LIMIT,
             has_logged_absent_limit: false,

@@ -78,6 +78,15 @@ impl<'a> Update<'a> {
         }
 
         let is_counted_from_zero = self.table.origin == Origin::Collected;
+        // Only a table that resumes the series can leave it out without counting it again later.
+        if let Some(total) = value.total(kind)
+            && !(0.0..f64::INFINITY).contains(&total)
+            && is_counted_from_zero
+            && self.table.resumes_omitted
+        {
+            return self.refusals.push(invalid_total_refusal(describe().0, total));
+        }
+
         let reported = ReportedBuckets::of(value);
         if let ExternalValue::Histogram(histogram) = value
             && let Some((target, histogram)) = self.reshape_if_needed(key, histogram)
@@ -108,7 +117,7 @@ impl<'a> Update<'a> {
         is_counted_from_zero: bool,
     ) {
         key.encode_into(&mut self.key);
-        let Table { series, interrupted, update_number, .. } = &mut *self.table;
+        let Table { series, interrupted, inherited, update_number, .. } = &mut *self.table;
         let (mut was_reset, mut last_update, mut previous) = (false, 0, None);
         if let Some(entry) = series.get_mut(&self.key[..]) {
             if entry.update_number == *update_number {
@@ -133,7 +142,7 @@ impl<'a> Update<'a> {
             }
         }
 
-        let last = interrupted.remove(&self.key[..]);
+        let last = interrupted.remove(&self.key[..]).or_else(|| inherited.remove(&self.key[..]));
         let last_update = last.as_ref().map_or(last_update, |last| last.update_number);
         let previous =
             previous.or_else(|| last.as_ref().map(|last| (last.value.clone(), last.reported)));
@@ -267,6 +276,17 @@ impl<'a> Update<'a> {
             table.free(entry.store_index);
         }
         refusals
+    }
+}
+
+#[inline]
+fn invalid_total_refusal(definition: Definition, total: f64) -> Refusal {
+    let name = definition.name;
+    let reason = format!("{name:?} is {total}, but a counter must be finite and not negative");
+    Refusal {
+        name,
+        cause: Cause::Invalid,
+        error: Error::InvalidSetting { setting: "total", reason },
     }
 }
 

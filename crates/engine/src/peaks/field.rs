@@ -5,7 +5,7 @@
 
 use super::PeakGauge;
 use crate::derived::description::{Field, Handle, Handles, Leaf, MetricField, Shape};
-use crate::registry::attached::{attached, find_attached};
+use crate::registry::attached::{release_attached, shared};
 use crate::registry::companions::peak_help;
 use crate::{Definition, Error, Gauge, Kind, MetricBuilder, Unit};
 use std::sync::Arc;
@@ -56,15 +56,16 @@ fn check(metric: MetricBuilder<'_>, _: &Field) -> Result<bool, Error> {
 #[inline]
 fn register(mut metric: MetricBuilder<'_>, field: &Field) -> Result<Box<dyn Handle>, Error> {
     let scope = metric.registry.scope(std::mem::take(&mut metric.labels))?;
-    let metric = MetricBuilder { registry: &scope, ..metric };
-    let registered = attached(&scope, &metric.name, Registered::default);
+    let (registered, view) = shared(&scope, &metric.name, |_| Registered::default());
+    let metric = MetricBuilder { registry: &view, ..metric };
+    let field_of = |gauge: &PeakGauge| Box::new(PeakGauge(gauge.0.clone(), scope.holder()));
     let mut registered = registered.0.lock();
     if check(metric.clone(), field)?
         && let Some(gauge) = &*registered
     {
-        return Ok(Box::new(gauge.clone()));
+        return Ok(field_of(gauge));
     }
-    Ok(Box::new(registered.insert(metric.peak_gauge()?).clone()))
+    Ok(field_of(registered.insert(metric.peak_gauge()?)))
 }
 
 impl Handle for PeakGauge {
@@ -73,7 +74,10 @@ impl Handle for PeakGauge {
     fn unregister(&self) {
         let (scope, name) = &*self.0.origin;
         let Some(scope) = scope.upgrade() else { return };
-        let Some(registered) = find_attached::<Registered>(&scope, name) else { return };
+        let Some(registered) = release_attached::<Registered>(&scope, name, self.1.as_deref())
+        else {
+            return;
+        };
         let mut registered = registered.0.lock();
         if registered.take_if(|gauge| Arc::ptr_eq(&gauge.0, &self.0)).is_some() {
             for suffix in ["", "_min", "_max"] {

@@ -47,7 +47,12 @@ use tachometer_support::sync::ForkLock;
 /// A peak gauge takes its labels from the builder and the scope, and cannot be in a family or a
 /// `bundle!`. It can be a field of a struct that derives `Metrics`.
 #[derive(Clone)]
-pub struct PeakGauge(pub(super) Arc<Inner>);
+pub struct PeakGauge(
+    pub(super) Arc<Inner>,
+    /// The owner of the struct that has the gauge as a field.
+    #[cfg_attr(not(feature = "derive"), allow(dead_code))]
+    pub(super) Option<Arc<crate::registry::Holder>>,
+);
 
 crate::debug! { PeakGauge {} }
 
@@ -176,8 +181,10 @@ impl MetricBuilder<'_> {
         add_sweeper(self.registry, sweeper);
         let values = values.into_handle().expect("registered as a histogram");
         let origin = AssertUnwindSafe((self.registry.downgrade(), self.name.clone()));
-        let gauge =
-            PeakGauge(Arc::new(Inner { tracker, values, _registry: private_registry, origin }));
+        let gauge = PeakGauge(
+            Arc::new(Inner { tracker, values, _registry: private_registry, origin }),
+            None,
+        );
 
         // Returns a gauge callback that reads `Tracker::exported[index]`.
         let reader_of = |index: usize, divisor: u64| {

@@ -242,7 +242,8 @@ impl MetricBuilder<'_> {
     ///
     /// # Errors
     /// Returns the errors of [`MetricBuilder::counter`], or an error if the series already has a
-    /// callback.
+    /// callback. The exception is a callback of another scope with the same labels, as of a component
+    /// that is being replaced. The latest callback whose scope is still registered is then called.
     pub fn gauge_from(
         mut self,
         read: impl Fn() -> f64 + Send + Sync + 'static,
@@ -281,7 +282,7 @@ impl MetricBuilder<'_> {
             |state: Vec<(String, String)>| [&self.labels[..], &state[..]].concat();
         let states: Vec<_> =
             state_labels::<S>(&definition.name).into_iter().map(with_constant_labels).collect();
-        Ok(StateSet::from_guard(self.registry.bind(&definition, &states)?))
+        Ok(StateSet::from_guard(self.registry.bind(&definition, &states)?, self.registry))
     }
 
     /// Registers a histogram.
@@ -295,7 +296,8 @@ impl MetricBuilder<'_> {
 
     /// Registers a metric that has one series, and returns its handle.
     fn register_single<M: Metric>(self) -> Result<M, Error> {
-        Ok(M::handle(RawHandle::bound(register_slot(self, M::KIND)?)))
+        let registry = self.registry;
+        Ok(M::handle(RawHandle::owned(register_slot(self, M::KIND)?, registry)))
     }
 
     /// Registers a family whose labels are Rust enums, with one series for every combination of
@@ -304,7 +306,8 @@ impl MetricBuilder<'_> {
     /// # Errors
     /// See [`MetricBuilder::counter`].
     pub fn enum_family<M: Metric, L: EnumLabels>(self) -> Result<EnumFamily<M, L>, Error> {
-        Ok(EnumFamily::from_guard(self.bind_combinations(M::KIND, L::COUNT, L::pairs)?))
+        let registry = self.registry;
+        Ok(EnumFamily::from_guard(self.bind_combinations(M::KIND, L::COUNT, L::pairs)?, registry))
     }
 
     /// Registers the series of an enum family, which has `count` combinations of label values.
@@ -354,9 +357,10 @@ pub fn copied_counter(
     metric: MetricBuilder<'_>,
     earlier_total: Option<u64>,
 ) -> Result<Counter, Error> {
+    let registry = metric.registry;
     let slot = register_slot(metric, Kind::Counter)?;
     if let Some(total) = earlier_total {
         slot.expect_earlier_total(total);
     }
-    Ok(slot.into_handle().expect("the series is a counter"))
+    Ok(Counter::from_raw(RawHandle::owned(slot, registry)))
 }

@@ -9,7 +9,7 @@ use super::family::element::Element;
 use super::family::enums::{EnumLabels, LabelEnum};
 use super::state_set::StateSet;
 use crate::declaration::{Bundle, Label};
-use crate::registry::declare_once;
+use crate::registry::{declare_once, with_new_owner};
 use crate::{
     Counter, EnumFamily, Error, FloatCounter, FloatHistogram, Gauge, Histogram, IntGauge,
     IntHistogram, Kind, Registry, Summary, Timing, UpDownCounter,
@@ -28,7 +28,8 @@ pub trait Unregister {
     /// Unregisters every metric of the bundle. Their final values appear in one more snapshot, and
     /// the bundle can be registered again.
     ///
-    /// This affects every handle to the same series, including clones of this value.
+    /// Each call of `register` makes an owner, which the clones of its result share. A series ends with
+    /// its last owner, so a bundle can be registered before the one that it replaces is unregistered.
     fn unregister(&self);
 }
 
@@ -155,6 +156,7 @@ impl Fields {
         adjust: &dyn for<'a> Fn(MetricBuilder<'a>) -> MetricBuilder<'a>,
         fields: &[Field],
     ) -> Result<Fields, Error> {
+        let registry = &with_new_owner(registry);
         let bundle = LazyCell::new(|| declaration(prefix));
         let mut handles = Vec::with_capacity(fields.len());
         for (index, field) in fields.iter().enumerate() {

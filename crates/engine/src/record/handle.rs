@@ -60,6 +60,13 @@ impl RawHandle {
         Self::new(guard.route(), Metadata::with_guard(guard))
     }
 
+    /// Like [`RawHandle::bound`], for series that were registered through `registry`.
+    pub(crate) fn owned(guard: SlotGuard, registry: &Registry) -> Self {
+        let Some(holder) = registry.holder() else { return Self::bound(guard) };
+        prepare_timers(guard.definition().kind);
+        Self::new(guard.route(), Metadata::with_holder(guard, holder))
+    }
+
     /// Returns a handle whose updates are discarded.
     pub(crate) fn discarding(kind: Kind) -> Self {
         Self::of_sink(discard_route(kind))
@@ -73,7 +80,7 @@ impl RawHandle {
     /// Unregisters the series, unless the handle is a `static`.
     pub(crate) fn unregister(&self) {
         if let Some(guard) = self.metadata.guard() {
-            guard.unregister();
+            guard.unregister(self.metadata.holder());
         }
     }
 

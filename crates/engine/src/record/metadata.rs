@@ -5,11 +5,12 @@
 
 use super::ignored::{IgnoredSetters, Setter};
 use crate::limits::{MAX_HELP_BYTES, MAX_NAME_BYTES};
-use crate::registry::SlotGuard;
+use crate::registry::{Holder, SlotGuard};
 use crate::{Precision, Unit};
 use std::mem::ManuallyDrop;
 use std::ops::Deref;
 use std::panic::Location;
+use std::sync::Arc;
 use tachometer_model::definition::UNITS;
 
 /// A bit field in [`Metadata`].
@@ -34,6 +35,9 @@ const FIGURES: BitField = BitField { shift: 26, width: 2 };
 const IGNORED: BitField = BitField { shift: 28, width: 3 };
 /// Whether the handle owns a [`SlotGuard`], which keeps its slot allocated.
 const HAS_GUARD: BitField = BitField { shift: 31, width: 1 };
+/// With [`HAS_GUARD`], whether the handle has a [`Holder`]. Such a handle has no help text, so this
+/// is a bit of [`HELP_LEN`].
+const HAS_HOLDER: BitField = BitField { shift: HELP_LEN.shift, width: 1 };
 
 // A name or help text whose length does not fit its field is truncated. The truncated text must
 // still be too long for the registry, so that the registry rejects it. Truncating at a character
@@ -50,13 +54,14 @@ pub(super) struct Metadata {
     /// If [`HAS_GUARD`] is set, an owning pointer from [`SlotGuard::into_raw`]. Otherwise the
     /// metric's name, a `&'static str` of [`NAME_LEN`] bytes.
     name_or_guard: *const u8,
-    /// If any setter is [`IGNORED`], the `&'static Location` of the last ignored call. Otherwise
-    /// the help text, a `&'static str` of [`HELP_LEN`] bytes, or null if there is none.
+    /// If any setter is [`IGNORED`], the `&'static Location` of the last ignored call. If
+    /// [`HAS_HOLDER`] is set, an owning pointer from `Arc::<Holder>::into_raw`. Otherwise the
+    /// help text, a `&'static str` of [`HELP_LEN`] bytes, or null if there is none.
     help_or_location: *const u8,
 }
 
-// SAFETY: the pointers stand for `&'static` references and a `SlotGuard`, all of which are `Send`
-// and `Sync`.
+// SAFETY: the pointers stand for `&'static` references, a `SlotGuard` and an `Arc<Holder>`, all of which
+// are `Send` and `Sync`.
 unsafe impl Send for Metadata {}
 // SAFETY: as above.
 unsafe impl Sync for Metadata {}
@@ -89,12 +94,22 @@ impl Metadata {
         }
     }
 
+    /// Like [`Metadata::with_guard`], for a handle whose series belongs to `holder`.
+    pub(super) fn with_holder(guard: SlotGuard, holder: Arc<Holder>) -> Metadata {
+        let mut metadata = Metadata::with_guard(guard);
+        metadata.set(HAS_HOLDER, 1);
+        metadata.help_or_location = Arc::into_raw(holder).cast();
+        metadata
+    }
+
     /// Returns the metadata for one series of this handle's family. It has no help text, so the
     /// series is not registered as a metric of its own.
     pub(super) fn for_series(&self) -> Metadata {
         let mut metadata = self.clone();
         metadata.set(IGNORED, 0);
-        metadata.help_or_location = std::ptr::null();
+        if !self.has_holder() {
+            metadata.help_or_location = std::ptr::null();
+        }
         metadata
     }
 
@@ -117,10 +132,13 @@ impl Metadata {
     }
 
     /// Records that `setter`, which must be `Unit`, `Precision` or `Buckets`, had no effect. This
-    /// overwrites the help text.
+    /// overwrites the help text or the holder, which is leaked because a `const fn` cannot drop it.
     #[track_caller]
     pub(super) const fn ignore(&mut self, setter: Setter) {
         assert!((setter as u32) < IGNORED.width);
+        if self.has_holder() {
+            self.set(HAS_HOLDER, 0);
+        }
         self.set(IGNORED, self.get(IGNORED) | 1 << setter as u32);
         self.help_or_location = std::ptr::from_ref(Location::caller()).cast();
     }
@@ -153,14 +171,26 @@ impl Metadata {
 
     /// The declared help text, unless a setter was ignored or this is one series of a family.
     pub(super) fn help(&self) -> Option<&'static str> {
-        let has_help = self.get(IGNORED) == 0 && !self.help_or_location.is_null();
-        // SAFETY: if no setter was ignored, `help_or_location` is null or points to the help text.
+        let has_help =
+            self.get(IGNORED) == 0 && !self.has_holder() && !self.help_or_location.is_null();
+        // SAFETY: without an ignored setter or a holder, `help_or_location` is null or the help text.
         has_help.then(|| unsafe { text(self.help_or_location, self.get(HELP_LEN)) })
     }
 
     #[inline(always)]
     const fn has_guard(&self) -> bool {
         self.get(HAS_GUARD) == 1
+    }
+
+    #[inline(always)]
+    const fn has_holder(&self) -> bool {
+        self.has_guard() && self.get(HAS_HOLDER) == 1
+    }
+
+    /// Returns the owner of the handle's series, if it has one.
+    pub(super) fn holder(&self) -> Option<&Holder> {
+        // SAFETY: `HAS_HOLDER` is set, so `self` owns a strong reference to the holder.
+        self.has_holder().then(|| unsafe { &*self.help_or_location.cast() })
     }
 
     /// Returns a clone of the slot guard, if there is one.
@@ -196,6 +226,10 @@ impl Clone for Metadata {
         let Metadata { bits, name_or_guard, help_or_location } = *self;
         // The clone owns this reference, which has the same pointer.
         std::mem::forget(self.guard());
+        if self.has_holder() {
+            // SAFETY: `HAS_HOLDER` is set, so the pointer comes from `Arc::into_raw`.
+            unsafe { Arc::increment_strong_count(help_or_location.cast::<Holder>()) };
+        }
         Metadata { bits, name_or_guard, help_or_location }
     }
 }
@@ -207,8 +241,22 @@ impl Drop for Metadata {
             // SAFETY: `HAS_GUARD` is set, so `name_or_guard` comes from `SlotGuard::into_raw`. The
             // pointer is not used again.
             drop(unsafe { SlotGuard::from_raw(self.name_or_guard.cast()) });
+            if self.has_holder() {
+                // SAFETY: `HAS_HOLDER` is set, and the pointer is not used again.
+                unsafe { drop_holder(self.help_or_location.cast()) };
+            }
         }
     }
+}
+
+/// Out of line, so that the code that drops a handle stays small.
+///
+/// # Safety
+/// `holder` comes from `Arc::into_raw`, and the caller gives up its reference.
+#[inline(never)]
+unsafe fn drop_holder(holder: *const Holder) {
+    // SAFETY: guaranteed by the caller.
+    unsafe { Arc::decrement_strong_count(holder) };
 }
 
 #[cfg(test)]

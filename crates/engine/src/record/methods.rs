@@ -32,8 +32,8 @@ macro_rules! unregister_method {
         /// Unregisters the series, and the rest of its enum family if it has one, as described for
         /// [`Registry::unregister`](crate::Registry::unregister).
         ///
-        /// This affects every handle to the same series. It does nothing if one of those handles is
-        /// a `static`.
+        /// The series stays if another owner has registered it too, or if a `static` handle records
+        /// in it.
         #[inline]
         pub fn unregister($($by)? self) {
             Target::unregister(self.target());

@@ -2,10 +2,11 @@
 //! a `static` with such a mistake does not compile.
 //!
 //! The checks refuse only what the registry would refuse at the first update, whichever setters
-//! follow. The registry finds the rest, such as a conflict with another metric.
+//! follow. Both use the rules of [`tachometer_model::names`]. The registry finds the rest, such as a conflict with another metric.
 
 use crate::limits::{MAX_HELP_BYTES, MAX_LABELS, MAX_NAME_BYTES};
 use crate::{Buckets, Kind, Unit};
+use tachometer_model::names::{has_unit, is_label_name, is_metric_name, strip_suffix};
 
 /// The endings of a name that claim another unit than seconds.
 pub(crate) const OTHER_UNITS: &[&str] = &[
@@ -29,7 +30,7 @@ pub(crate) const OTHER_UNITS: &[&str] = &[
 pub(crate) const fn check_metric(name: &str, help: &str) {
     assert!(name.len() <= MAX_NAME_BYTES, "the name is longer than `limits::MAX_NAME_BYTES`");
     assert!(
-        is_name(name, true),
+        is_metric_name(name),
         "this is not a valid metric name; write ASCII letters, digits and `_`, and start with a letter"
     );
     assert!(help.len() <= MAX_HELP_BYTES, "the help text is longer than `limits::MAX_HELP_BYTES`");
@@ -83,7 +84,7 @@ pub(super) const fn check_keys(mut names: &[&str], count: Option<usize>, kind: K
     assert!(names.len() < MAX_LABELS, "a family has fewer labels than `limits::MAX_LABELS`");
     while let [name, rest @ ..] = names {
         assert!(
-            name.len() <= MAX_NAME_BYTES && is_name(name, false),
+            is_label_name(name),
             "a label name is not valid; write ASCII letters, digits and `_`, and start with a letter"
         );
         let is_histogram = matches!(kind, Kind::Histogram | Kind::FloatHistogram);
@@ -100,29 +101,6 @@ pub(super) const fn check_keys(mut names: &[&str], count: Option<usize>, kind: K
     }
 }
 
-/// Whether `name` can be that of a metric, or else of a label.
-const fn is_name(name: &str, is_metric: bool) -> bool {
-    let mut bytes = name.as_bytes();
-    if matches!(bytes, [] | [b'0'..=b'9', ..]) || !is_metric && matches!(bytes, [b'_', b'_', ..]) {
-        return false;
-    }
-    while let [byte, rest @ ..] = bytes
-        && (byte.is_ascii_alphanumeric() || *byte == b'_' || is_metric && *byte == b':')
-    {
-        bytes = rest;
-    }
-    bytes.is_empty()
-}
-
-/// Whether `name` ends in `ending`, before any `_total`.
-const fn has_unit(name: &str, ending: &str) -> bool {
-    let stem = match strip_suffix(name.as_bytes(), b"_total") {
-        Some(stem) => stem,
-        None => name.as_bytes(),
-    };
-    strip_suffix(stem, ending.as_bytes()).is_some()
-}
-
 const fn contains(mut names: &[&str], name: &str) -> bool {
     while let [other, rest @ ..] = names
         && !matches!(strip_suffix(other.as_bytes(), name.as_bytes()), Some([]))
@@ -130,15 +108,6 @@ const fn contains(mut names: &[&str], name: &str) -> bool {
         names = rest;
     }
     !names.is_empty()
-}
-
-const fn strip_suffix<'a>(mut text: &'a [u8], mut suffix: &[u8]) -> Option<&'a [u8]> {
-    while let ([front @ .., last], [rest @ .., wanted]) = (text, suffix)
-        && *last == *wanted
-    {
-        (text, suffix) = (front, rest);
-    }
-    if suffix.is_empty() { Some(text) } else { None }
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 //! [`tachometer_kernel::operations`].
 
 use crate::logging::{Level, log_message};
-use crate::registry::attached::attached;
+use crate::registry::attached::shared;
 use crate::registry::collectors::add_weak_collector;
 use crate::time::clock;
 use crate::{Error, Gauge, Registry, Unit};
@@ -116,7 +116,7 @@ impl Operations {
         let oldest_age =
             metric("oldest_age_seconds", "Age of the oldest in progress; 0 if there is none.");
         let oldest_age = oldest_age.unit(Unit::Seconds).gauge()?;
-        let exported = attached(registry, name, || {
+        let (exported, _) = shared(registry, name, |registry| {
             let operations = Operations::with_capacity(capacity);
             let (name, warning) = (name.to_owned(), Once::new());
             let exported =

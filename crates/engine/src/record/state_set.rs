@@ -60,14 +60,14 @@ impl<S: LabelEnum> StateSet<S> {
     /// Unregisters the series of all states, as described for
     /// [`Registry::unregister`](crate::Registry::unregister).
     ///
-    /// This affects every handle to the same series. It does nothing if one of those handles is a
-    /// `static`.
+    /// The series stay if another owner has registered them too, or if a `static` handle records
+    /// in them.
     pub fn unregister(&self) {
         self.raw.unregister();
     }
 
-    pub(crate) fn from_guard(guard: SlotGuard) -> Self {
-        StateSet { raw: RawHandle::bound(guard), states: PhantomData }
+    pub(crate) fn from_guard(guard: SlotGuard, registry: &crate::Registry) -> Self {
+        StateSet { raw: RawHandle::owned(guard, registry), states: PhantomData }
     }
 
     /// Returns the slot (the storage index) of the gauge that holds the index of the active state.

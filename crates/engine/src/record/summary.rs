@@ -87,7 +87,9 @@ impl MetricBuilder<'_> {
     /// # Errors
     /// Returns the errors of [`MetricBuilder::counter`], or an error if a setting is invalid.
     pub fn summary(self) -> Result<Summary, Error> {
-        Ok(Summary(FloatHandle::bound(FloatSeries::of(register_slot(self, Kind::Summary)?))))
+        let registry = self.registry;
+        let guard = register_slot(self, Kind::Summary)?;
+        Ok(Summary(FloatHandle::bound(FloatSeries::owned(guard, registry))))
     }
 }
 

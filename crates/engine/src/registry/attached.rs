@@ -2,7 +2,8 @@
 //! a second time can then find the state from its first registration.
 
 use super::Registry;
-use super::contents::{AttachedValues, LOOSE_KEY};
+use super::contents::{AttachedValue, LOOSE_KEY};
+use super::owners::{Item, Owner};
 use std::any::{Any, TypeId};
 use std::sync::Arc;
 
@@ -21,11 +22,9 @@ pub fn attached_to_root<T: Any + Default + Send + Sync>(registry: &Registry) -> 
 /// Returns the value of type `T` that is stored under `key` in this scope of the registry. If there
 /// is none, stores and returns the result of `make`.
 ///
-/// The registry owns the value until everything in the scope is unregistered. To avoid a reference
-/// cycle, the value may hold only a [weak reference](Registry::downgrade) to the registry.
-///
-/// The caller may skip what its first registration did. So while this scope lives, unregistering
-/// another scope with the same labels removes nothing that has exactly these labels.
+/// The registry keeps the value until the last scope that has asked for it is unregistered. To avoid
+/// a reference cycle, the value may hold only a [weak reference](Registry::downgrade) to the registry.
+/// A caller that registers something only for a new value must use [`shared`] instead.
 ///
 /// `make` runs without a lock. If two threads race, both get the value that was stored first, and
 /// the other value is dropped.
@@ -34,56 +33,73 @@ pub fn attached<T: Any + Send + Sync>(
     key: &str,
     make: impl FnOnce() -> T,
 ) -> Arc<T> {
-    let key = (TypeId::of::<T>(), key.to_owned());
-    let value = find_or_attach(registry, key, Box::new(|| Arc::new(make())));
-    value.downcast().expect("the key includes the type")
+    shared(registry, key, |_| make()).0
 }
 
-/// Like [`attached`], for a caller that registers all of its series and collectors each time. It
-/// keeps nothing from being unregistered, and the value stays while anything has these labels.
+/// Like [`attached`], but also gives `make` and the caller a view of `registry` that belongs to the
+/// value. The series and collectors of that view stay as long as the value does, whichever scope
+/// has registered them.
+pub fn shared<T: Any + Send + Sync>(
+    registry: &Registry,
+    key: &str,
+    make: impl FnOnce(&Registry) -> T,
+) -> (Arc<T>, Registry) {
+    let key = (TypeId::of::<T>(), key.to_owned());
+    let (value, view) = find_or_attach(registry, key, Box::new(|view| Arc::new(make(view))));
+    (value.downcast().expect("the key includes the type"), view)
+}
+
+/// Like [`attached`], for a value that stays while anything has these labels.
 pub fn loosely_attached<T: Any + Default + Send + Sync>(registry: &Registry) -> Arc<T> {
     attached(&registry.with_scope(registry.scope.clone()), LOOSE_KEY, T::default)
 }
 
 type Value = Arc<dyn Any + Send + Sync>;
 
-/// The part of [`attached`] that is compiled only once.
+/// The part of [`shared`] that is compiled only once.
 fn find_or_attach(
     registry: &Registry,
     key: (TypeId, String),
-    make: Box<dyn FnOnce() -> Value + '_>,
-) -> Value {
-    let search =
-        |attached: &AttachedValues| attached.binary_search_by(|(existing, _)| existing.cmp(&key));
-    let existing = registry.inner.with_tables(|tables| {
-        let contents = registry.contents(&mut tables.scopes);
-        contents.owners.claim_attached(registry.owner.as_ref());
-        let attached = &contents.attached;
-        search(attached).ok().map(|index| attached[index].1.clone())
-    });
-    existing.unwrap_or_else(|| {
-        let new_value = make();
+    make: Box<dyn FnOnce(&Registry) -> Value + '_>,
+) -> (Value, Registry) {
+    let view =
+        |owner| Registry { owner: Some(owner), ..registry.with_scope(registry.scope.clone()) };
+    let claim = |new: Option<&(Value, Arc<Owner>)>| {
         registry.inner.with_tables(|tables| {
-            let attached = &mut registry.contents(&mut tables.scopes).attached;
-            let index = search(attached).unwrap_or_else(|index| {
-                attached.insert(index, (key.clone(), new_value.clone()));
-                index
-            });
-            attached[index].1.clone()
+            let contents = registry.contents(&mut tables.scopes);
+            let index = match contents.attached.binary_search_by(|other| other.key.cmp(&key)) {
+                Ok(index) => index,
+                Err(index) => {
+                    let (value, owner) = new?.clone();
+                    let new = AttachedValue { key: key.clone(), value, item: Item::new(), owner };
+                    contents.attached.insert(index, new);
+                    index
+                }
+            };
+            let AttachedValue { value, item, owner, .. } = &contents.attached[index];
+            contents.owners.claim_item(registry.owner.as_ref(), *item);
+            Some((value.clone(), view(owner.clone())))
         })
+    };
+    claim(None).unwrap_or_else(|| {
+        let owner = Owner::of_shared_value(registry.scope.clone());
+        claim(Some(&(make(&view(owner.clone())), owner))).expect("it attaches the new value")
     })
 }
 
-/// Returns the value that [`attached`] has stored under `key`, if any.
+/// Releases the claim that `holder` has of the value under `key`. Returns the value, unless another
+/// owner still uses it.
 #[cfg(feature = "derive")]
-pub(crate) fn find_attached<T: Any + Send + Sync>(
+pub(crate) fn release_attached<T: Any + Send + Sync>(
     registry: &Registry,
     key: &str,
+    holder: Option<&super::Holder>,
 ) -> Option<Arc<T>> {
     let key = (TypeId::of::<T>(), key.to_owned());
     let value = registry.inner.with_tables(|tables| {
-        let attached = &registry.contents(&mut tables.scopes).attached;
-        attached.iter().find(|(other, _)| *other == key).map(|(_, value)| value.clone())
+        let contents = tables.scopes.get_mut(&registry.scope)?;
+        let attached = contents.attached.iter().find(|other| other.key == key)?;
+        contents.owners.release(attached.item, holder).then(|| attached.value.clone())
     });
     value?.downcast().ok()
 }

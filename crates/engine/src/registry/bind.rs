@@ -128,26 +128,31 @@ impl Registry {
         tables.evict(&definition.name, labels);
         let definition = tables.define(definition, self.gives_way);
         if let Some(series) = tables.families[&definition.name].live_series(labels) {
-            return match (&source, series.source()) {
-                (ValueSource::Callback(_), _) => Err(Error::InvalidSetting {
-                    setting: "gauge_from",
-                    reason: format!(
-                        "{:?} already has a series with the labels {:?}; unregister its scope, or \
+            let existing = series.registration.clone();
+            match (&source, series.source()) {
+                (ValueSource::Callback(_), _) if tables.put_on_standby(&existing, self) => {}
+                (ValueSource::Callback(_), _) => {
+                    return Err(Error::InvalidSetting {
+                        setting: "gauge_from",
+                        reason: format!(
+                            "{:?} already has a series with the labels {:?}; unregister its scope, or \
                          call `unregister_series`, before you give it a callback",
-                        definition.name,
-                        labels.to_labels()
-                    ),
-                }),
-                (_, ValueSource::Process(_) | ValueSource::One) => {
-                    let registration = series.registration.clone();
-                    tables.scopes.claim(self.owner.as_ref(), &registration);
-                    Ok(())
+                            definition.name,
+                            labels.to_labels()
+                        ),
+                    });
                 }
-                _ => Err(Error::Conflict {
-                    existing: format!("{definition}, registered by the application"),
-                    refused: definition.to_string(),
-                }),
-            };
+                (_, ValueSource::Process(_) | ValueSource::One) => {
+                    tables.scopes.claim(self.owner.as_ref(), &existing);
+                    return Ok(());
+                }
+                _ => {
+                    return Err(Error::Conflict {
+                        existing: format!("{definition}, registered by the application"),
+                        refused: definition.to_string(),
+                    });
+                }
+            }
         }
 
         let contents = self.contents(&mut tables.scopes);

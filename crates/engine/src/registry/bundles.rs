@@ -4,6 +4,7 @@
 //! But a program may use a new prefix for each job, so the prefixes without metrics are forgotten
 //! whenever the number of prefixes has doubled, and exceeds [`MIN_PREFIXES_TO_PRUNE`].
 
+use super::pruning::Pruning;
 use crate::declaration::Bundle;
 use std::sync::Arc;
 use tachometer_support::sorted_map::SortedMap;
@@ -13,7 +14,7 @@ const MIN_PREFIXES_TO_PRUNE: usize = 64;
 #[derive(Debug, Default)]
 pub(super) struct Bundles {
     by_prefix: SortedMap<String, Declarations>,
-    len_after_pruning: usize,
+    pruning: Pruning<MIN_PREFIXES_TO_PRUNE>,
     next_position: u64,
 }
 
@@ -64,13 +65,11 @@ impl Bundles {
 
     /// Forgets the prefixes that have no registered metric, if that is due.
     pub(super) fn prune_if_due(&mut self, is_registered: impl Fn(&str) -> bool) {
-        if self.by_prefix.len() <= MIN_PREFIXES_TO_PRUNE.max(2 * self.len_after_pruning) {
-            return;
-        }
-        self.by_prefix.retain(|_, declared| {
-            let mut series = declared.bundles.iter().flat_map(|bundle| bundle.series());
-            declared.is_permanent || series.any(|series| is_registered(series.full_name()))
+        self.pruning.run_if_due(&mut self.by_prefix, |by_prefix| {
+            by_prefix.retain(|_, declared| {
+                let mut series = declared.bundles.iter().flat_map(|bundle| bundle.series());
+                declared.is_permanent || series.any(|series| is_registered(series.full_name()))
+            });
         });
-        self.len_after_pruning = self.by_prefix.len();
     }
 }

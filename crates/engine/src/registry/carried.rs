@@ -7,8 +7,10 @@ use std::sync::Arc;
 
 /// What a view carries. Its clones do so too, but not the scopes that are made from it.
 pub trait Carried: Any + Send + Sync + RefUnwindSafe {
-    /// Called by [`Registry::unregister`] on that view, before its series end.
-    fn unregister(&self);
+    /// Called by [`Registry::unregister`] on that view, before its series end. Returns `true` if a
+    /// replacement has taken over what the view had added to the adapter. The series that the adapter
+    /// has with the view's labels then stay.
+    fn unregister(&self) -> bool;
 }
 
 /// Returns `registry` as a view that carries `value`.

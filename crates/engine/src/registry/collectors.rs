@@ -1,6 +1,7 @@
 //! Collectors: functions of the application that are called before each snapshot.
 
 use super::hook::{Callback, CollectorHook, CollectorOutput, SharedHooks, StartCallback};
+use super::owners::Item;
 use super::{Registry, RegistryInner};
 use std::any::Any;
 use std::sync::atomic::Ordering;
@@ -93,7 +94,9 @@ impl Registry {
         let mut tables = self.inner.lock();
         let (callback, scope) = (Callback::Collector(name, call), self.scope.clone());
         let id = tables.collectors.push(|id| CollectorHook { id, callback, owner, output, scope });
-        self.contents(&mut tables.scopes).collectors.insert(id, ());
+        let (contents, item) = (self.contents(&mut tables.scopes), Item::new());
+        contents.collectors.insert(id, item);
+        contents.owners.claim_item(self.owner.as_ref(), item);
         self.inner.had_collectors.store(true, Ordering::Relaxed);
         Collector { registry: Arc::downgrade(&self.inner), id }
     }
@@ -176,19 +179,15 @@ impl RegistryInner {
     }
 
     fn remove_collector(&self, id: u64) {
-        // Drop the callback only after the locks are released, because its destructor may use the
-        // registry.
-        let removed = self.with_tables(|tables| {
-            let hook = tables.collectors.remove(id)?;
-            let scope = tables.scopes.remove_from(&hook.scope, |contents| {
-                contents.collectors.remove(&id);
-            });
-            Some((hook, scope))
+        self.unregister_with(|tables, removed| {
+            let Some(hook) = tables.collectors.remove(id) else { return };
+            removed.scopes.extend(tables.scopes.remove_from(&hook.scope, |contents| {
+                if let Some(item) = contents.collectors.remove(&id) {
+                    contents.owners.end(item, None);
+                }
+            }));
+            removed.hooks.push(hook);
         });
-        // The series end here, because a snapshot in progress may delay the hook's destructor.
-        if let Some(output) = removed.as_ref().and_then(|(hook, _)| hook.output.as_ref()) {
-            output.end();
-        }
     }
 }
 

@@ -2,7 +2,7 @@
 //! series does not scan other scopes.
 
 use super::dynamic::DynamicFamily;
-use super::owners::{self, Owner, Owners};
+use super::owners::{Holder, Item, Owner, Owners, Spared};
 use super::registration::Registration;
 use super::scope::Scope;
 use super::sorted_list::{Keyed, SortedList};
@@ -14,9 +14,15 @@ use std::sync::{Arc, Weak};
 use tachometer_model::layout::Labels;
 use tachometer_support::sorted_map::SortedMap;
 
-/// The values that are [attached](super::attached::attached) to one scope. Each entry is
-/// `((type, key), value)`, and the entries are sorted by type and key.
-pub(super) type AttachedValues = Vec<((TypeId, String), Arc<dyn Any + Send + Sync>)>;
+/// A value that is [attached](super::attached::attached) to a scope.
+#[derive(Debug)]
+pub(super) struct AttachedValue {
+    pub(super) key: (TypeId, String),
+    pub(super) value: Arc<dyn Any + Send + Sync>,
+    pub(super) item: Item,
+    /// The owner of what is registered on behalf of the value.
+    pub(super) owner: Arc<Owner>,
+}
 
 /// The key of the [loosely attached](super::attached::loosely_attached) values.
 pub(super) const LOOSE_KEY: &str = "(loose)";
@@ -30,54 +36,59 @@ pub(super) struct ScopeContents {
     pub(super) registrations: SortedList<Weak<Registration>>,
     /// The families with dynamic labels.
     pub(super) families: Vec<Arc<DynamicFamily>>,
-    /// Keys in the registry's list of collectors.
-    pub(super) collectors: SortedMap<u64, ()>,
-    pub(super) attached: AttachedValues,
+    /// By their keys in the registry's list of collectors.
+    pub(super) collectors: SortedMap<u64, Item>,
+    /// The gauge callbacks that [stand by](super::standby), oldest first.
+    pub(super) standby: Vec<Arc<Registration>>,
+    /// Sorted by key.
+    pub(super) attached: Vec<AttachedValue>,
     pub(super) owners: Owners,
 }
 
 impl ScopeContents {
     fn new(scope: Arc<Scope>) -> ScopeContents {
-        let (registrations, families, collectors, attached, owners) = Default::default();
-        ScopeContents { scope, registrations, families, collectors, attached, owners }
+        let (registrations, families, collectors, standby, attached, owners) = Default::default();
+        ScopeContents { scope, registrations, families, collectors, standby, attached, owners }
     }
 
     fn is_empty(&self) -> bool {
-        self.registrations.is_empty() && self.families.is_empty() && self.collectors.is_empty()
+        self.registrations.is_empty()
+            && self.families.is_empty()
+            && self.collectors.is_empty()
+            && self.standby.is_empty()
     }
 
-    /// Removes and returns what any of `peers` claims.
-    fn take_claimed(&mut self, peers: &[Arc<Owner>]) -> ScopeContents {
-        let mut claimed = ScopeContents::new(self.scope.clone());
-        // An adapter that finds its attached state relies on the series and the collector of its
-        // first registration, and nothing says which those are.
-        if peers.iter().any(|peer| self.owners.uses_attached(peer)) {
-            return std::mem::replace(self, claimed);
-        }
-        let is_claimed = |registration: &Arc<Registration>| {
-            peers.iter().any(|peer| peer.has_claimed(registration))
+    /// Removes and returns what is `spared`.
+    fn take_spared(&mut self, spared: Spared<'_>) -> ScopeContents {
+        let mut kept = ScopeContents::new(self.scope.clone());
+        let mut owners = std::mem::take(&mut self.owners);
+        let mut stays = |item| {
+            let is_spared = owners.is_spared(item, spared);
+            if !is_spared {
+                owners.end(item, None);
+            }
+            is_spared
         };
-        let registrations = self.registrations.iter().filter_map(Weak::upgrade);
-        for registration in Vec::from_iter(registrations.filter(is_claimed)) {
-            self.remove(&registration);
-            claimed.add(&registration);
-        }
-        let families = std::mem::take(&mut self.families).into_iter();
-        (claimed.families, self.families) =
-            families.partition(|family| is_claimed(family.registration()));
-        claimed.owners = std::mem::take(&mut self.owners);
-        for id in Vec::from_iter(self.collectors.keys().copied()) {
-            if peers.iter().any(|peer| claimed.owners.has_collector(peer, id)) {
-                self.collectors.remove(&id);
-                claimed.collectors.insert(id, ());
+        for registration in Vec::from_iter(self.registrations.iter().filter_map(Weak::upgrade)) {
+            if stays(Item::of(&registration)) {
+                self.unlist(&registration);
+                kept.add(&registration);
             }
         }
-        if !claimed.is_empty() {
-            let attached = std::mem::take(&mut self.attached).into_iter();
-            (claimed.attached, self.attached) =
-                attached.partition(|((_, key), _)| key == LOOSE_KEY);
-        }
-        claimed
+        kept.families.extend(self.families.extract_if(.., |it| stays(Item::of(it.registration()))));
+        kept.standby.extend(self.standby.extract_if(.., |it| stays(Item::of(it))));
+        self.collectors.retain(|id, item| {
+            let is_spared = stays(*item);
+            if is_spared {
+                kept.collectors.insert(*id, *item);
+            }
+            !is_spared
+        });
+        let keeps_any = !kept.is_empty() || self.attached.iter().any(|it| stays(it.item));
+        let is_kept = |it: &mut AttachedValue| stays(it.item) || keeps_any && it.key.1 == LOOSE_KEY;
+        kept.attached.extend(self.attached.extract_if(.., is_kept));
+        kept.owners = owners;
+        kept
     }
 
     pub(super) fn add(&mut self, registration: &Arc<Registration>) {
@@ -86,7 +97,14 @@ impl ScopeContents {
         }
     }
 
+    /// Removes a registration that has ended, with its claims.
     pub(super) fn remove(&mut self, registration: &Arc<Registration>) {
+        self.unlist(registration);
+        self.owners.end(Item::of(registration), None);
+    }
+
+    /// Removes a registration, but keeps its claims.
+    pub(super) fn unlist(&mut self, registration: &Arc<Registration>) {
         self.registrations.remove(Arc::as_ptr(registration).addr(), |_| true);
     }
 }
@@ -140,28 +158,40 @@ impl Scopes {
         }
     }
 
-    /// Removes and returns what ends when the scope with these `labels` and this `owner` is
-    /// unregistered; see [`owners`]. `labels` must not be empty.
-    pub(super) fn release(
+    pub(super) fn get_mut(&mut self, labels: &Labels) -> Option<&mut ScopeContents> {
+        self.by_labels.get_mut(&key_of(labels))
+    }
+
+    /// Releases the claim that `holder` has of `registration`, and returns whether that must end.
+    pub(super) fn release(&mut self, holder: Option<&Holder>, registration: &Registration) -> bool {
+        let contents = registration.scope.as_ref().and_then(|scope| self.get_mut(&scope.labels));
+        contents.is_none_or(|contents| contents.owners.release(Item::of(registration), holder))
+    }
+
+    /// Removes and returns everything that has `labels` and is not `spared`. `labels` must not be
+    /// empty.
+    pub(super) fn take_unspared(
         &mut self,
         labels: &Labels,
-        owner: Option<&Arc<Owner>>,
+        spared: Option<Spared<'_>>,
     ) -> Vec<ScopeContents> {
         let mut ending = self.remove_within(labels);
-        let Some(owner) = owner.filter(|owner| owner.has_registered()) else { return ending };
-        for contents in &mut ending {
-            contents.owners.assign_collectors(&contents.collectors);
+        let Some(spared) = spared else { return ending };
+        // A value that ends releases its own claims, which can be those of another value.
+        let mut values = Vec::new();
+        for contents in &ending {
+            values.extend(contents.attached.iter().map(|value| (&contents.owners, value)));
         }
-        let peers = owners::release(owner, ending.iter_mut().map(|contents| &mut contents.owners));
-        if peers.is_empty() {
-            return ending;
+        while let Some(index) =
+            values.iter().rposition(|(owners, value)| !owners.is_spared(value.item, spared))
+        {
+            values.swap_remove(index).1.owner.release();
         }
         for contents in &mut ending {
-            let claimed = contents.take_claimed(&peers);
-            // Attached values stay too, because they must not be dropped under the lock.
-            if !claimed.is_empty() || !claimed.attached.is_empty() {
-                let scope = claimed.scope.clone();
-                *self.get_or_insert(&scope.labels, || scope.clone()) = claimed;
+            let kept = contents.take_spared(spared);
+            if !kept.is_empty() || !kept.attached.is_empty() {
+                let scope = kept.scope.clone();
+                *self.get_or_insert(&scope.labels, || scope.clone()) = kept;
             }
         }
         ending
@@ -172,7 +202,7 @@ impl Scopes {
         self.by_labels.get(&key_of(&scope.labels)).map_or(&[], |contents| &contents.families)
     }
 
-    /// Calls `remove` on the contents of the scope with `labels`. If the scope is then empty,
+    /// Calls `remove` on the contents of the scope with `labels`. If that empties the scope,
     /// removes the scope and returns its contents. The scope without labels is never removed.
     ///
     /// The result must be dropped after the registry's locks are released, because the destructor
@@ -184,8 +214,17 @@ impl Scopes {
         remove: impl FnOnce(&mut ScopeContents),
     ) -> Option<ScopeContents> {
         let contents = self.by_labels.get_mut(&key_of(labels))?;
+        // A scope that has only attached values keeps them when something of a former peer ends.
+        let was_empty = contents.is_empty();
         remove(contents);
-        if contents.is_empty() && !labels.is_empty() { self.remove(labels) } else { None }
+        if was_empty { None } else { self.remove_if_unused(labels) }
+    }
+
+    /// Like [`Scopes::remove_from`], for a scope from which something was just removed.
+    #[must_use]
+    pub(super) fn remove_if_unused(&mut self, labels: &Labels) -> Option<ScopeContents> {
+        let is_unused = !labels.is_empty() && self.get_mut(labels)?.is_empty();
+        if is_unused { self.remove(labels) } else { None }
     }
 
     /// Removes an expired series from its scope. The scope is kept even if it becomes empty.

@@ -43,6 +43,7 @@ mod list;
 mod notes;
 pub(crate) mod omitted;
 mod owners;
+mod pruning;
 pub(crate) mod registration;
 mod rejected;
 pub(crate) mod resume;
@@ -55,6 +56,7 @@ pub(crate) mod settings;
 pub(crate) mod slowest;
 mod sorted_list;
 pub(crate) mod standalone;
+mod standby;
 pub(crate) mod start_times;
 mod state;
 #[cfg(feature = "derive")]
@@ -70,6 +72,7 @@ pub use collectors::Collector;
 pub(crate) use hook::{Callback, CollectorHook, CollectorOutput, SharedHooks};
 pub use labels::checked_labels;
 pub(crate) use labels::inherited_labels;
+pub(crate) use owners::Holder;
 pub(crate) use registration::Registration;
 pub use registration::SlotGuard;
 pub use rejected::Rejected;
@@ -103,7 +106,8 @@ use tachometer_model::labels::Labels;
 /// [`Registry::counter`] and the methods like it register a metric with a name and a help text, and
 /// return its handle. [`Registry::metric`] can also set a unit, labels and other options.
 /// Registering locks and allocates, so keep the handle. Registering the same definition with the
-/// same labels again returns the same series, except that a callback gauge is refused. Giving a name
+/// same labels again returns the same series, except that a scope
+/// cannot give a gauge two callbacks. Giving a name
 /// a second definition is an error, unless only the help text differs. Dropping a handle does not remove
 /// its series, unless it is from [`FamilyOf::member`](crate::FamilyOf::member) or its family lets series
 /// expire.
@@ -231,6 +235,16 @@ impl Registry {
         Registry { inner, scope, owner: None, gives_way, carried: None }
     }
 
+    /// Returns the owner of the handles that are registered through this view.
+    pub(crate) fn holder(&self) -> Option<Arc<Holder>> {
+        self.owner.as_ref().map(|owner| owner.holder().clone())
+    }
+
+    /// Like [`Registry::holder`], unless the view was made only to name its labels.
+    fn holder_if_used(&self) -> Option<&Holder> {
+        self.owner.as_ref().filter(|owner| owner.has_registered()).map(|owner| &**owner.holder())
+    }
+
     /// Returns a reference to this view that does not keep the registry alive.
     pub fn downgrade(&self) -> WeakRegistry {
         let owner = self.owner.as_ref().map(Arc::downgrade);
@@ -261,11 +275,9 @@ impl Registry {
     }
 
     /// Returns the entry of `scopes` that lists what was registered through this view's scope.
-    /// Creates the entry if necessary. This view owns the collectors that the caller adds to it.
+    /// Creates the entry if necessary.
     fn contents<'a>(&self, scopes: &'a mut Scopes) -> &'a mut ScopeContents {
-        let contents = scopes.get_or_insert(&self.scope, || self.new_scope());
-        contents.owners.enter(self.owner.as_ref(), &contents.collectors);
-        contents
+        scopes.get_or_insert(&self.scope, || self.new_scope())
     }
 
     fn new_scope(&self) -> Arc<Scope> {
@@ -278,6 +290,13 @@ impl Registry {
     pub fn rejected(&self) -> Vec<Rejected> {
         self.inner.with_tables(|tables| tables.rejected.clone())
     }
+}
+
+/// Returns `registry` with a new owner, for the handles of one bundle or probe. Unregistering them
+/// leaves the series that another owner has too.
+pub fn with_new_owner(registry: &Registry) -> Registry {
+    let owner = Owner::new(registry.scope.clone(), registry.owner.clone());
+    Registry { owner: Some(owner), ..registry.clone() }
 }
 
 /// Returns a view of `registry` without the scope labels whose names also occur in `labels`.

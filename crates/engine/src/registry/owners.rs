@@ -1,198 +1,239 @@
-//! Who has registered what, so that a component's scope can be unregistered while its replacement,
-//! which has the same labels, lives on.
+//! Who has registered what, so that a component can be unregistered while its replacement, which has
+//! the same series, lives on.
 //!
-//! Each call of [`Registry::scope`](super::Registry::scope) makes an [`Owner`], which the clones of
-//! that scope share. An owner claims what is registered through it or its nested scopes, whether
-//! that is new or not. The claims last until it is unregistered or dropped. Owners with equal
-//! labels are *peers*, and unregistering a scope ends everything that has its labels, except what a
-//! peer claims.
+//! An [`Owner`] is made for each call of [`Registry::scope`](super::Registry::scope), for each bundle
+//! or struct that is registered, and for each [shared](super::attached::shared) value. It *claims*
+//! every item that is registered through it, new or not: series, families, collectors and attached
+//! values. An owner exists while it has a view or a handle, and then leaves its claims to the scope
+//! that it was made from.
+//!
+//! | Unregistering | Releases | And ends, unless |
+//! |---|---|---|
+//! | A handle or a family | Its owner's claim of that item | Another owner claims the item, and neither is nested in the other |
+//! | A scope | All claims of the scope and of the owners nested in it | A *peer* claims the item: another scope with the same labels that still has a view, or a value that such a scope shares |
 //!
 //! A scope that has never registered anything spares nothing, because it can only have been made
-//! to name the labels. A dropped scope claims nothing, because nobody could release its claims.
+//! to name the labels. Neither does a handle without an owner.
 //!
-//! Claims are read and written only under the registry's lock.
+//! Claims are read and written only under the registry's lock, which orders the atomics here.
 
+use super::pruning::Pruning;
 use super::registration::Registration;
-use std::sync::{Arc, Mutex, Weak};
-use tachometer_kernel::sync::reentrancy::lock;
-use tachometer_model::layout::Labels;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::sync::{Arc, Weak};
+use tachometer_model::layout::{Labels, next_id};
 use tachometer_support::sorted_map::SortedMap;
 
-/// The number of dead entries that a collection may have beyond one for each live entry.
-const SPARE_ENTRIES: usize = 8;
+/// The number of claims that are kept without looking for dead ones.
+const MIN_CLAIMS_TO_PRUNE: usize = 8;
 
-/// The identity of one scope and its clones.
+/// An owner, as its views of the registry hold it.
 #[derive(Debug)]
 pub(super) struct Owner {
+    holder: Arc<Holder>,
+    /// A nested view counts as a view of the outer scope.
+    _outer: Option<Arc<Owner>>,
+}
+
+/// An owner, as its handles hold it.
+#[derive(Debug)]
+pub(crate) struct Holder(Arc<Identity>);
+
+/// An owner, as its claims hold it.
+#[derive(Debug)]
+struct Identity {
     labels: Labels,
-    /// The scope that this one was made from, which has fewer labels.
-    parent: Option<Arc<Owner>>,
-    /// `None` until something is registered.
-    claims: Mutex<Option<WeakSet<Registration>>>,
+    outer: Option<Arc<Identity>>,
+    is_shared_value: bool,
+    views: Weak<Owner>,
+    views_and_handles: Weak<Holder>,
+    has_registered: AtomicBool,
+    /// The claims that are older than this [ID](next_id) are released, also those of nested owners.
+    released_at: AtomicU64,
+}
+
+impl Identity {
+    /// Returns this owner and those that it is nested in.
+    fn lineage<'a>(self: &'a Arc<Self>) -> impl Iterator<Item = &'a Arc<Identity>> {
+        std::iter::successors(Some(self), |identity| identity.outer.as_ref())
+    }
+
+    fn is_within(self: &Arc<Self>, outer: &Arc<Identity>) -> bool {
+        self.lineage().any(|other| Arc::ptr_eq(other, outer))
+    }
+
+    fn has_views(&self) -> bool {
+        self.views.strong_count() > 0
+    }
 }
 
 impl Owner {
-    pub(super) fn new(labels: Labels, parent: Option<Arc<Owner>>) -> Arc<Owner> {
-        Arc::new(Owner { labels, parent, claims: Mutex::new(None) })
+    pub(super) fn new(labels: Labels, outer: Option<Arc<Owner>>) -> Arc<Owner> {
+        Owner::create(labels, outer, false)
+    }
+
+    /// Returns the owner of what a value registers that the scopes with `labels` share.
+    pub(super) fn of_shared_value(labels: Labels) -> Arc<Owner> {
+        Owner::create(labels, None, true)
+    }
+
+    fn create(labels: Labels, outer: Option<Arc<Owner>>, is_shared_value: bool) -> Arc<Owner> {
+        Arc::new_cyclic(|views| {
+            let holder = Arc::new_cyclic(|holder| {
+                Holder(Arc::new(Identity {
+                    labels,
+                    outer: outer.as_ref().map(|outer| outer.identity().clone()),
+                    is_shared_value,
+                    views: views.clone(),
+                    views_and_handles: holder.clone(),
+                    has_registered: AtomicBool::new(false),
+                    released_at: AtomicU64::new(0),
+                }))
+            });
+            Owner { holder, _outer: outer }
+        })
+    }
+
+    fn identity(&self) -> &Arc<Identity> {
+        &self.holder.0
+    }
+
+    pub(super) fn holder(&self) -> &Arc<Holder> {
+        &self.holder
     }
 
     pub(super) fn has_registered(&self) -> bool {
-        lock(&self.claims).is_some()
+        self.identity().has_registered.load(Relaxed)
     }
 
-    pub(super) fn has_claimed(&self, registration: &Arc<Registration>) -> bool {
-        lock(&self.claims).as_ref().is_some_and(|claims| claims.contains(registration))
+    /// Releases all claims of this owner and of those that are nested in it.
+    pub(super) fn release(&self) {
+        self.identity().released_at.store(next_id(), Relaxed);
     }
 }
 
-/// Returns `owner` and the scopes that it is nested in.
-fn lineage(owner: &Arc<Owner>) -> impl Iterator<Item = &Arc<Owner>> {
-    std::iter::successors(Some(owner), |owner| owner.parent.as_ref())
+/// Which claims keep an item from ending.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Spared<'a> {
+    /// Those of any owner.
+    ByAny,
+    /// Those of the peers of a released scope with these labels.
+    ByPeers(&'a Labels),
+    /// Those of owners that neither contain this one nor are nested in it.
+    ByOthersThan(&'a Holder),
+    /// Those of another scope with the labels of this owner, or of a scope that it is nested in.
+    ByTwinsOf(&'a Owner),
 }
 
-fn is_within(owner: &Arc<Owner>, outer: &Arc<Owner>) -> bool {
-    lineage(owner).any(|other| Arc::ptr_eq(other, outer))
-}
-
-/// Releases the claims of `owner` and its nested scopes, also those that outer scopes have through
-/// it, and returns its peers. `all` are the owners of the contents that have its labels.
-pub(super) fn release<'a>(
-    owner: &Arc<Owner>,
-    all: impl Iterator<Item = &'a mut Owners>,
-) -> Vec<Arc<Owner>> {
-    if let Some(claims) = &*lock(&owner.claims) {
-        for outer in lineage(owner).skip(1) {
-            lock(&outer.claims).get_or_insert_default().subtract(claims);
+impl Spared<'_> {
+    fn includes(self, owner: &Arc<Identity>) -> bool {
+        let mut scopes = owner.lineage().filter(|scope| scope.has_views());
+        match self {
+            Spared::ByAny => true,
+            Spared::ByPeers(labels) => scopes.any(|scope| {
+                scope.labels == *labels
+                    || scope.is_shared_value && labels.iter().all(|it| scope.labels.contains(it))
+            }),
+            Spared::ByOthersThan(Holder(own)) => !owner.is_within(own) && !own.is_within(owner),
+            Spared::ByTwinsOf(own) => scopes.any(|scope| {
+                let own = own.identity();
+                let is_twin = |it: &Arc<Identity>| it.labels == scope.labels && !it.is_shared_value;
+                !scope.is_shared_value && !own.is_within(scope) && own.lineage().any(is_twin)
+            }),
         }
     }
-    let mut peers = WeakSet::new();
-    let stays = |other: &Weak<Owner>| other.upgrade().is_some_and(|it| !is_within(&it, owner));
-    for owners in all {
-        for other in owners.all.iter() {
-            if is_within(&other, owner) {
-                *lock(&other.claims) = Some(WeakSet::new());
-            } else if other.labels == owner.labels {
-                peers.insert(&other);
-            }
-        }
-        owners.of_attached.by_address.retain(|_, (other, _)| stays(other));
-        for of_collector in owners.of_collectors.values_mut() {
-            if of_collector.iter().any(|other| std::ptr::eq(other.as_ptr(), Arc::as_ptr(owner))) {
-                of_collector.clear();
-            }
-        }
-    }
-    Vec::from_iter(peers.iter())
 }
 
-/// The owners of the [contents](super::contents::ScopeContents) that have one set of labels.
+#[derive(Debug)]
+struct Claim {
+    made_by: Arc<Identity>,
+    /// An [ID](next_id) from the time of the claim.
+    made_at: u64,
+}
+
+impl Claim {
+    /// Returns the owner that has the claim now, if any.
+    fn owner(&self) -> Option<&Arc<Identity>> {
+        if self.made_by.lineage().any(|it| it.released_at.load(Relaxed) > self.made_at) {
+            return None;
+        }
+        self.made_by.lineage().find(|it| it.views_and_handles.strong_count() > 0)
+    }
+}
+
+/// Something that can be claimed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Item(u64);
+
+impl Item {
+    pub(super) fn new() -> Item {
+        Item(next_id())
+    }
+
+    pub(super) fn of(registration: &Registration) -> Item {
+        Item(registration.serial_number())
+    }
+}
+
+/// Keyed by the item, and by the address of the owner that has made the claim.
+type Claims = SortedMap<(Item, usize), Claim>;
+
+/// Adds `claim`, unless its owner has a later one of `item`.
+fn insert(claims: &mut Claims, item: Item, claim: Claim) {
+    let (key, made_at) = ((item, Arc::as_ptr(&claim.made_by).addr()), claim.made_at);
+    let claim = claims.get_or_insert_with(key, || claim);
+    claim.made_at = claim.made_at.max(made_at);
+}
+
+/// The claims of the [contents](super::contents::ScopeContents) that have one set of labels.
 #[derive(Debug, Default)]
 pub(super) struct Owners {
-    all: WeakSet<Owner>,
-    /// Those that use an [attached](super::attached) value.
-    of_attached: WeakSet<Owner>,
-    /// The owners of each collector whose ID is below `next_collector`.
-    of_collectors: SortedMap<u64, Vec<Weak<Owner>>>,
-    next_collector: u64,
-    /// The lineage of the scope that used the contents last. It owns the remaining collectors.
-    latest: Vec<Weak<Owner>>,
+    claims: Claims,
+    pruning: Pruning<MIN_CLAIMS_TO_PRUNE>,
 }
 
 impl Owners {
-    /// Records that `owner` is about to add to the contents, which have these `collectors` so far.
-    pub(super) fn enter(&mut self, owner: Option<&Arc<Owner>>, collectors: &SortedMap<u64, ()>) {
-        self.assign_collectors(collectors);
-        self.latest.clear();
-        for owner in owner.into_iter().flat_map(lineage) {
-            lock(&owner.claims).get_or_insert_default();
-            self.all.insert(owner);
-            self.latest.push(Arc::downgrade(owner));
-        }
+    pub(super) fn claim(&mut self, owner: Option<&Arc<Owner>>, registration: &Registration) {
+        self.claim_item(owner, Item::of(registration));
     }
 
-    /// Gives the collectors that were added since [`Owners::enter`] to the scope that entered.
-    pub(super) fn assign_collectors(&mut self, collectors: &SortedMap<u64, ()>) {
-        let first = self.next_collector;
-        for (&id, _) in collectors.starting_at(&first) {
-            self.next_collector = id + 1;
-            if !self.latest.is_empty() {
-                self.of_collectors.insert(id, self.latest.clone());
+    pub(super) fn claim_item(&mut self, owner: Option<&Arc<Owner>>, item: Item) {
+        let Some(made_by) = owner.map(|owner| owner.identity().clone()) else { return };
+        made_by.lineage().for_each(|identity| identity.has_registered.store(true, Relaxed));
+        insert(&mut self.claims, item, Claim { made_by, made_at: next_id() });
+        self.pruning.run_if_due(&mut self.claims, |claims| {
+            for (&(item, _), claim) in std::mem::take(claims).iter() {
+                if let Some(owner) = claim.owner() {
+                    insert(claims, item, Claim { made_by: owner.clone(), made_at: claim.made_at });
+                }
+            }
+        });
+    }
+
+    fn claims_of(&self, item: Item) -> impl Iterator<Item = (&(Item, usize), &Claim)> {
+        self.claims.starting_at(&(item, 0)).take_while(move |(key, _)| key.0 == item)
+    }
+
+    pub(super) fn is_spared(&self, item: Item, spared: Spared<'_>) -> bool {
+        let mut owners = self.claims_of(item).filter_map(|(_, claim)| claim.owner());
+        owners.any(|owner| spared.includes(owner))
+    }
+
+    /// Releases the claim that `holder` has of `item`, and returns whether the item must end.
+    pub(super) fn release(&mut self, item: Item, holder: Option<&Holder>) -> bool {
+        let Some(holder) = holder else { return true };
+        self.claims.remove(&(item, Arc::as_ptr(&holder.0).addr()));
+        !self.is_spared(item, Spared::ByOthersThan(holder))
+    }
+
+    /// Forgets the claims of an item that has ended. They pass to its `successor`, if it has one.
+    pub(super) fn end(&mut self, item: Item, successor: Option<Item>) {
+        for key in Vec::from_iter(self.claims_of(item).map(|(key, _)| *key)) {
+            if let Some((claim, successor)) = self.claims.remove(&key).zip(successor) {
+                insert(&mut self.claims, successor, claim);
             }
         }
-        if self.of_collectors.len() > 2 * collectors.len() + SPARE_ENTRIES {
-            self.of_collectors.retain(|id, _| collectors.contains_key(id));
-        }
-    }
-
-    pub(super) fn claim(&mut self, owner: Option<&Arc<Owner>>, registration: &Arc<Registration>) {
-        for owner in owner.into_iter().flat_map(lineage) {
-            lock(&owner.claims).get_or_insert_default().insert(registration);
-            self.all.insert(owner);
-        }
-    }
-
-    pub(super) fn claim_attached(&mut self, owner: Option<&Arc<Owner>>) {
-        for owner in owner.into_iter().flat_map(lineage) {
-            self.of_attached.insert(owner);
-        }
-    }
-
-    pub(super) fn uses_attached(&self, owner: &Arc<Owner>) -> bool {
-        self.of_attached.contains(owner)
-    }
-
-    pub(super) fn has_collector(&self, owner: &Arc<Owner>, id: u64) -> bool {
-        let is_owner = |other: &Weak<Owner>| std::ptr::eq(other.as_ptr(), Arc::as_ptr(owner));
-        self.of_collectors.get(&id).is_some_and(|owners| owners.iter().any(is_owner))
-    }
-}
-
-/// A set that does not keep its members alive, and drops the dead ones whenever it has doubled.
-#[derive(Debug)]
-struct WeakSet<T> {
-    /// Each member, and how often it was inserted. A weak reference keeps its address from being
-    /// reused.
-    by_address: SortedMap<usize, (Weak<T>, u64)>,
-    len_after_pruning: usize,
-}
-
-impl<T> Default for WeakSet<T> {
-    fn default() -> Self {
-        WeakSet::new()
-    }
-}
-
-impl<T> WeakSet<T> {
-    fn new() -> Self {
-        WeakSet { by_address: SortedMap::new(), len_after_pruning: 0 }
-    }
-
-    fn contains(&self, member: &Arc<T>) -> bool {
-        self.by_address.contains_key(&Arc::as_ptr(member).addr())
-    }
-
-    fn insert(&mut self, member: &Arc<T>) {
-        let address = Arc::as_ptr(member).addr();
-        self.by_address.get_or_insert_with(address, || (Arc::downgrade(member), 0)).1 += 1;
-        if self.by_address.len() > 2 * self.len_after_pruning + SPARE_ENTRIES {
-            self.by_address.retain(|_, (member, _)| member.strong_count() > 0);
-            self.len_after_pruning = self.by_address.len();
-        }
-    }
-
-    /// Takes back the insertions that `other` has too.
-    fn subtract(&mut self, other: &WeakSet<T>) {
-        for (address, (_, insertions)) in other.by_address.iter() {
-            let Some((_, count)) = self.by_address.get_mut(address) else { continue };
-            *count = count.saturating_sub(*insertions);
-            if *count == 0 {
-                self.by_address.remove(address);
-            }
-        }
-    }
-
-    fn iter(&self) -> impl Iterator<Item = Arc<T>> {
-        self.by_address.values().filter_map(|(member, _)| member.upgrade())
     }
 }
 
@@ -224,13 +265,15 @@ mod tests {
     }
 
     #[test]
-    fn dead_members_do_not_accumulate() {
-        let (mut set, kept) = (WeakSet::new(), Arc::new(0));
-        set.insert(&kept);
-        for number in 1..1_000 {
-            set.insert(&Arc::new(number));
-            assert!(set.by_address.len() <= 4 + SPARE_ENTRIES);
+    fn the_claims_of_dropped_owners_do_not_accumulate() {
+        let (mut owners, item) = (Owners::default(), Item::new());
+        let outer = Owner::new(Labels::default(), None);
+        for outer in [None, Some(&outer)].repeat(500) {
+            owners.claim_item(Some(&Owner::new(Labels::default(), outer.cloned())), item);
+            assert!(owners.claims.len() <= MIN_CLAIMS_TO_PRUNE);
         }
-        assert_eq!(Vec::from_iter(set.iter()), [kept]);
+        assert!(owners.is_spared(item, Spared::ByAny));
+        outer.release();
+        assert!(!owners.is_spared(item, Spared::ByAny));
     }
 }

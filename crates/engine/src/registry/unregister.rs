@@ -1,11 +1,24 @@
-//! Unregistering series.
+//! The life of a series, and the calls that end it.
 //!
-//! A series goes through three states:
+//! | State | Event | Next state |
+//! |---|---|---|
+//! | Absent | A registration, or the first lookup in a family | Live, from zero |
+//! | Live | An [owner](super::owners) registers it too, or one of several owners unregisters | Live, with its value |
+//! | Live | Its last owner unregisters: `unregister` on a scope, bundle, probe, family, handle or collector, or `unregister_series` | Ended |
+//! | Live | `remove` or `clear`, whoever owns the family; a collector does not write it | Ended |
+//! | Live | It is *unused*, after `forget`, `member`, or for the time of `expire_after` | Expiring |
+//! | Expiring | An update or a lookup | Live, with its value |
+//! | Expiring | A snapshot finds it still unused | Absent |
+//! | Ended | A registration or a lookup | A new live series, from zero, which waits for the next row unless it is a gauge or an up-down counter |
+//! | Ended | A snapshot has its final value, or no engine runs | Absent |
 //!
-//! 1. It is live until it is unregistered.
-//! 2. It is then *ended*: snapshots still include it, but a new registration does not find it.
-//! 3. It is removed once a snapshot has its final value. That snapshot must have begun after the
-//!    series ended, and must include every update that had already looked up the series' slot.
+//! A series is unused if it has no handle, guard or owned timer, was not updated since the previous
+//! snapshot, and holds no level that a later update needs. [`expiry`](super::expiry) has those steps,
+//! and the family's sweep says which values are such a level. A series that a `static` handle
+//! records in never leaves the live state.
+//!
+//! The snapshot with the final value must have begun after the series ended, and must include every
+//! update that had already looked up the series' slot.
 //!
 //! A handle keeps its registration and slots alive, so an old handle cannot update a series that is
 //! registered later. The slots are reused once the series is removed and the last handle or
@@ -14,6 +27,7 @@
 use super::allocation::{NO_HDR_SLOT, width_of};
 use super::borrowed_slots::BorrowedSlots;
 use super::contents::ScopeContents;
+use super::owners::{Holder, Spared};
 use super::registration::Flag;
 use super::scan::CHUNK_LEN;
 use super::series_labels::Labelled as _;
@@ -33,7 +47,8 @@ use tachometer_model::layout::ValueSource;
 #[derive(Debug, Default)]
 #[must_use]
 pub(super) struct RemovedItems {
-    hooks: Vec<CollectorHook>,
+    pub(super) hooks: Vec<CollectorHook>,
+    pub(super) callbacks: Vec<Arc<Registration>>,
     pub(super) scopes: Vec<ScopeContents>,
     watches: DueWatches,
 }
@@ -64,8 +79,10 @@ impl Registry {
     /// If a counter, histogram or summary is removed several times between two snapshots, the next
     /// snapshot shows the combined totals.
     ///
-    /// Registering a series twice returns two handles to one series, so unregistering either handle
-    /// affects both.
+    /// Unregistering a handle, a family, a bundle or a probe also leaves what another owner has. Each
+    /// registered bundle and probe is an owner until it is unregistered or dropped. Any other handle
+    /// belongs to the scope that it was registered through. Two handles of one scope, or of a registry
+    /// without labels, have the same owner, so unregistering either affects both.
     ///
     /// A view without labels cannot be unregistered. On such a view, this method only logs a
     /// warning.
@@ -88,11 +105,14 @@ impl Registry {
                            a bundle or a handle";
             return log_message(Level::Warn, message);
         }
-        if let Some(carried) = &self.carried {
-            carried.unregister();
-        }
+        let is_replaced = self.carried.as_ref().is_some_and(|carried| carried.unregister());
         self.inner.unregister_with(|tables, removed| {
-            for contents in tables.scopes.release(&self.scope, self.owner.as_ref()) {
+            let peers = self.holder_if_used().map(|_| Spared::ByPeers(&self.scope));
+            let spared = if is_replaced { Some(Spared::ByAny) } else { peers };
+            if let Some(owner) = &self.owner {
+                owner.release();
+            }
+            for contents in tables.scopes.take_unspared(&self.scope, spared) {
                 for dynamic_family in &contents.families {
                     dynamic_family.end(tables, removed);
                 }
@@ -102,6 +122,7 @@ impl Registry {
                 let hooks =
                     contents.collectors.keys().filter_map(|id| tables.collectors.remove(*id));
                 removed.hooks.extend(hooks);
+                tables.recall_standby(&contents.scope.labels, removed);
                 removed.scopes.push(contents);
             }
             // The scope's component has gone, so no late update may bring an adapter's series back.
@@ -136,17 +157,27 @@ impl Registry {
         self.inner.unregister_with(|tables, removed| {
             let Some(family) = tables.families.get(name) else { return false };
             let Some(series) = family.live_series((&labels).into()) else { return false };
-            tables.end(&series.registration.clone(), removed)
+            let registration = series.registration.clone();
+            tables.release_standby(self, name, &labels);
+            let can_end = registration.can_end();
+            tables.release(self.holder_if_used(), &registration, removed);
+            if let Some(scope) = &registration.scope {
+                tables.recall_standby(&scope.labels, removed);
+            }
+            can_end
         })
     }
 }
 
 impl SlotGuard {
-    /// Unregisters the series in these slots, and those that were registered together with them.
-    pub(crate) fn unregister(&self) {
+    /// Unregisters the series in these slots, and those that were registered together with them,
+    /// unless another owner than `holder` has them too.
+    pub(crate) fn unregister(&self, holder: Option<&Holder>) {
         for registration in self.owners() {
             if let Some(registry) = registration.scope.as_ref().and_then(|scope| scope.registry()) {
-                registry.unregister_with(|tables, removed| tables.end(registration, removed));
+                registry.unregister_with(|tables, removed| {
+                    tables.release(holder, registration, removed)
+                });
             }
         }
     }
@@ -167,6 +198,8 @@ impl RegistryInner {
         let registrations = if has_engine { Vec::new() } else { tables.remove_ended(usize::MAX) };
         drop((tables, setup));
         removed.watches.call();
+        // The series of collectors end here, because a snapshot in progress may delay the destructors.
+        removed.hooks.iter().filter_map(|hook| hook.output.as_ref()).for_each(|it| it.end());
         drop((registrations, removed));
         if !has_engine {
             locks::reclaim_if_due();
@@ -314,6 +347,18 @@ fn merge_value(cutter: &mut Cutter, from: &ValueSource, to: &ValueSource, width:
 }
 
 impl Tables {
+    /// Releases the claim that `holder` has of `registration`, and ends that if no other owner has it.
+    fn release(
+        &mut self,
+        holder: Option<&Holder>,
+        registration: &Arc<Registration>,
+        removed: &mut RemovedItems,
+    ) {
+        if self.scopes.release(holder, registration) {
+            self.end(registration, removed);
+        }
+    }
+
     /// Ends the series of `registration`. Also removes them from any family with dynamic labels.
     /// Returns `false` if the series have already ended, or [cannot end](Registration::can_end).
     pub(super) fn end(

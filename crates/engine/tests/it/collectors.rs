@@ -161,7 +161,30 @@ fn a_total_that_is_negative_or_not_finite_is_left_out() {
             series.counter("written_total", "Bytes.", &[("shard", shard)], total);
         }
     });
-    let now = manual_engine(&registry).refresh();
+    let engine = manual_engine(&registry);
+    let now = engine.refresh();
     let series = now.series().filter(|series| series.definition.name == "written_total");
     assert_eq!((series.count(), now.counter("written_total")), (1, Ok(4)));
+    let problems = problems(&engine);
+    let is_named = |it: &String| it.contains("3 series") && it.contains(r#""written_total" is -1"#);
+    assert!(problems.iter().any(is_named), "{problems:?}");
+}
+
+#[test]
+fn a_metric_beyond_the_limit_keeps_the_series_that_it_had() {
+    let (registry, first) = (Registry::new(), AtomicU64::new(3));
+    registry.configure(tachometer::RegistrySettings::new().family_limit(2)).unwrap();
+    registry.collect("peers", move |series| {
+        for peer in first.fetch_sub(1, SeqCst)..5 {
+            series.gauge("lag", "Lag.", &[("peer", &peer.to_string())], peer as f64);
+        }
+        series.gauge("other", "Other.", &[], 1.0);
+    });
+    let engine = manual_engine(&registry);
+    for _ in 0..2 {
+        let now = engine.refresh();
+        let lags = ["3", "4"].map(|peer| now.gauge_with("lag", &[("peer", peer)]));
+        assert_eq!((now.len(), lags), (3, [Ok(3.0), Ok(4.0)]));
+    }
+    assert!(problems(&engine).iter().any(|problem| problem.contains(r#"metric "lag""#)));
 }

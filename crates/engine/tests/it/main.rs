@@ -43,12 +43,14 @@ mod readers;
 mod refused;
 mod registry_settings;
 mod removal;
+mod replacement;
 // The portable back end reserves no address space.
 #[cfg(not(tachometer_portable))]
 mod reserved_memory;
 mod safety;
 mod same_methods;
 mod scopes;
+mod series_life;
 mod shutdown;
 mod stages;
 mod standalone;

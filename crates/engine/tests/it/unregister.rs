@@ -457,7 +457,9 @@ fn a_replacement_keeps_what_an_adapter_registered_only_once() {
     let registry = Registry::new();
     let [old, new] = [(); 2].map(|()| {
         let scope = group(&registry, "a");
-        tachometer_engine::adapter::attached(&scope, "", || scope.gauge("level", "Level.").is_ok());
+        tachometer_engine::adapter::shared(&scope, "", |view| {
+            view.gauge("level", "Level.").is_ok()
+        });
         scope
     });
     old.unregister();

@@ -357,6 +357,37 @@ fn the_row_of_a_member_ends_only_when_it_is_unregistered() {
 }
 
 #[test]
+fn the_scope_of_a_replaced_probe_leaves_the_row_of_its_successor() {
+    Host::with(0, |host| {
+        host.groups.pin("a");
+        let [old, new] = [(); 2].map(|()| host.groups.group("a"));
+        let _leaders = [&old, &new].map(Leader::start);
+        assert_eq!(host.promoted().len(), 1);
+        old.unregister();
+        assert_eq!(host.count(["all"]), [1]);
+        host.engine.refresh();
+        assert_eq!(host.engine.refresh().gauge_with("raft_running", &[("group", "a")]), Ok(1.0));
+        new.unregister();
+        assert_eq!(host.count(["all"]), [0]);
+    });
+}
+
+#[test]
+fn a_replaced_probe_leaves_the_series_of_its_successor() {
+    let registry = Registry::new();
+    let engine = test_support::manual_engine(&registry);
+    let [old, new] = [(); 2].map(|()| Leader::start(&registry.scope([("group", "a")]).unwrap()));
+    let series = engine.refresh().len();
+    old.probe.unregister();
+    engine.refresh();
+    let now = engine.refresh();
+    assert_eq!((now.len(), now.gauge("raft_running")), (series, Ok(1.0)));
+    new.probe.unregister();
+    engine.refresh();
+    assert!(engine.refresh().is_empty());
+}
+
+#[test]
 fn the_probe_reports_an_invalid_name() {
     let groups = Groups::register(&Registry::new()).unwrap();
     for name in ["", "(other)"] {

@@ -215,8 +215,8 @@ impl<M: Metric, L: EnumLabels> EnumFamily<M, L> {
     /// Unregisters all series of the family, as described for
     /// [`Registry::unregister`](crate::Registry::unregister).
     ///
-    /// This affects every handle to the same series. It does nothing if one of those handles is a
-    /// `static`.
+    /// The series stay if another owner has registered them too, or if a `static` handle records
+    /// in them.
     pub fn unregister(&self) {
         self.raw.unregister();
     }
@@ -225,8 +225,8 @@ impl<M: Metric, L: EnumLabels> EnumFamily<M, L> {
         &self.raw
     }
 
-    pub(crate) fn from_guard(guard: SlotGuard) -> Self {
-        Self::from_raw(RawHandle::bound(guard))
+    pub(crate) fn from_guard(guard: SlotGuard, registry: &crate::Registry) -> Self {
+        Self::from_raw(RawHandle::owned(guard, registry))
     }
 
     /// Registers the family if necessary, and returns the route to the series of the first

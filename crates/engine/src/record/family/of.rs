@@ -9,10 +9,12 @@ use crate::declaration::Label;
 use crate::record::bundle::BundleField;
 use crate::record::ignored::Setter;
 use crate::record::mistakes::{check_buckets, check_keys, check_metric, check_unit};
+use crate::registry::Holder;
 use crate::registry::dynamic::{DynamicFamily, Purpose};
 use crate::{Buckets, Error, Kind, MetricBuilder, Precision, Registry, Unit};
 use std::fmt;
 use std::marker::PhantomData;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// A metric with one series of the type `M` for each value of the [`Labels`] `L`.
@@ -76,6 +78,7 @@ use std::time::Duration;
 #[doc(alias = "CounterVec", alias = "GaugeVec", alias = "HistogramVec")]
 pub struct FamilyOf<M: Element, L: Labels> {
     inner: LazyFamily,
+    holder: Option<Arc<Holder>>,
     types: PhantomData<fn() -> (M, L)>,
 }
 
@@ -88,8 +91,9 @@ impl MetricBuilder<'_> {
     /// each label.
     pub fn family_of<M: Element, L: Labels>(mut self) -> Result<FamilyOf<M, L>, Error> {
         self.keys = names_or(&self.keys, L::NAMES);
+        let holder = self.registry.holder();
         let family = FamilyOf::<M, L>::TYPE.register(self)?;
-        Ok(FamilyOf::from_registered(SeriesTable::new(family)))
+        Ok(FamilyOf::from_registered(SeriesTable::new(family), holder))
     }
 }
 
@@ -131,11 +135,15 @@ impl<M: Element, L: Labels> FamilyOf<M, L> {
     pub const fn new(name: &'static str, help: &'static str) -> Self {
         check_metric(name, help);
         let inner = LazyFamily::new(Self::TYPE, name, help, L::NAMES);
-        FamilyOf { inner, types: PhantomData }
+        FamilyOf { inner, holder: None, types: PhantomData }
     }
 
-    fn from_registered(table: SeriesTable) -> Self {
-        FamilyOf { inner: LazyFamily::from_registered(Self::TYPE, table), types: PhantomData }
+    fn from_registered(table: SeriesTable, holder: Option<Arc<Holder>>) -> Self {
+        FamilyOf {
+            inner: LazyFamily::from_registered(Self::TYPE, table),
+            holder,
+            types: PhantomData,
+        }
     }
 
     /// Names the labels of a `static` family. Only a type that derives `Labels`, or comes from
@@ -241,11 +249,11 @@ impl<M: Element, L: Labels> FamilyOf<M, L> {
 
     /// Unregisters the family and all of its series, as described for
     /// [`Registry::unregister`]. Later updates through this value
-    /// or its clones are discarded.
+    /// or its clones are discarded. The family stays if another owner has registered it too.
     ///
     /// A `static` family stays registered, and is only [cleared](Self::clear).
     pub fn unregister(&self) {
-        self.dynamic().unregister();
+        self.dynamic().unregister(self.holder.as_deref());
     }
 
     /// Sets the unit; see [`Unit`] for the suffix that the name must have.
@@ -337,7 +345,7 @@ pub fn keep_in_overflow<M: Element, L: Labels>(family: &FamilyOf<M, L>, indexes:
 impl<M: Element, L: Labels> Clone for FamilyOf<M, L> {
     /// Returns another handle to the same family. Registers a `static` first if necessary.
     fn clone(&self) -> Self {
-        FamilyOf::from_registered(self.inner.table().clone())
+        FamilyOf::from_registered(self.inner.table().clone(), self.holder.clone())
     }
 }
 

@@ -17,8 +17,9 @@ impl MetricBuilder<'_> {
     /// Returns the errors of [`MetricBuilder::counter`]. Float metrics take values in the exported
     /// unit, so it is also an error to set a scaled unit such as [`Unit::Nanoseconds`].
     pub fn float_counter(self) -> Result<FloatCounter, Error> {
+        let registry = self.registry;
         let guard = register_slot(self.check_float_settings(&[])?, Kind::FloatCounter)?;
-        Ok(FloatCounter { raw: RawHandle::bound(guard) })
+        Ok(FloatCounter { raw: RawHandle::owned(guard, registry) })
     }
 
     /// Registers a histogram of `f64` values with the given inclusive upper bounds. `+Inf` is
@@ -28,8 +29,9 @@ impl MetricBuilder<'_> {
     /// Returns the errors of [`MetricBuilder::float_counter`], or an error if the bounds are not
     /// finite and ascending.
     pub fn float_histogram(self, bounds: &[f64]) -> Result<FloatHistogram, Error> {
+        let registry = self.registry;
         let guard = register_slot(self.with_bounds(bounds)?, Kind::FloatHistogram)?;
-        Ok(FloatHistogram(FloatHandle::bound(FloatSeries::of(guard))))
+        Ok(FloatHistogram(FloatHandle::bound(FloatSeries::owned(guard, registry))))
     }
 
     /// Like [`MetricBuilder::float_histogram`], for a histogram that takes integers.

@@ -4,9 +4,10 @@ use super::cells::ExactBuckets;
 use crate::record::builder::register_slot;
 use crate::record::late::Late;
 use crate::record::target::{Change, IfMissing, Record, Storage, Target, update_at};
-use crate::registry::SlotGuard;
 use crate::registry::allocation::{NO_HDR_SLOT, Place};
+use crate::registry::{Holder, SlotGuard};
 use crate::{Definition, Error, Kind, Registry, Unit};
+use std::sync::Arc;
 use tachometer_kernel::binding::Route;
 use tachometer_kernel::record::Update;
 use tachometer_kernel::slots::SINK;
@@ -23,6 +24,7 @@ pub(crate) struct FloatSeries {
     /// Keeps the series' storage allocated. If the metric has no storage for floats, this is the
     /// slot of a counter of its updates, and `route` is unbound.
     guard: Result<SlotGuard, u32>,
+    holder: Option<Arc<Holder>>,
 }
 
 /// The series of a `static` that cannot register itself now.
@@ -32,7 +34,7 @@ impl FloatSeries {
     #[inline]
     pub(crate) fn new(guard: SlotGuard, buckets: Option<&'static ExactBuckets>) -> FloatSeries {
         let route = Route::new(guard.slot(), 0);
-        FloatSeries { route, hdr_slot: guard.hdr_slot(), buckets, guard: Ok(guard) }
+        FloatSeries { route, hdr_slot: guard.hdr_slot(), buckets, guard: Ok(guard), holder: None }
     }
 
     /// Returns the series of a float histogram that was just registered.
@@ -41,12 +43,18 @@ impl FloatSeries {
         FloatSeries::new(guard, Some(buckets))
     }
 
+    /// Like [`FloatSeries::of`], for a series that was registered through `registry`.
+    pub(crate) fn owned(guard: SlotGuard, registry: &Registry) -> FloatSeries {
+        FloatSeries { holder: registry.holder(), ..FloatSeries::of(guard) }
+    }
+
     /// Returns a series that only counts its updates, in the integer counter in `slot`.
     pub(crate) const fn rejected(slot: u32) -> FloatSeries {
         FloatSeries {
             route: Route::UNBOUND,
             hdr_slot: NO_HDR_SLOT,
             buckets: None,
+            holder: None,
             guard: Err(slot),
         }
     }
@@ -94,7 +102,7 @@ impl Target for &FloatSeries {
 
     fn unregister(self) {
         if let Ok(guard) = &self.guard {
-            guard.unregister();
+            guard.unregister(self.holder.as_deref());
         }
     }
 }

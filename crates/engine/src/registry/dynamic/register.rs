@@ -98,7 +98,7 @@ impl DynamicFamily {
             let unexported = registry.give_way(definition, error)?;
             // Once it has ended, the family discards its updates instead of counting them as overflow.
             Self::register(&unexported, Vec::new(), definition, label_names, options)
-                .inspect(|family| family.unregister())
+                .inspect(|family| family.unregister(None))
         })
     }
 

@@ -12,7 +12,7 @@ use crate::registry::contents::ScopeContents;
 use crate::registry::registration::Flag;
 use crate::registry::series_labels::SeriesLabels;
 use crate::registry::unregister::RemovedItems;
-use crate::registry::{Registration, Tables};
+use crate::registry::{Holder, Registration, Tables};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -47,13 +47,18 @@ impl DynamicFamily {
         !self.has_ended()
     }
 
-    /// Unregisters the family. A family that a `static` refers to is only cleared.
-    pub(crate) fn unregister(&self) {
+    /// Unregisters the family, unless another owner than `holder` has it too. A family that a
+    /// `static` refers to is only cleared.
+    pub(crate) fn unregister(&self, holder: Option<&Holder>) {
         let Some(registry) = self.scope.registry() else { return };
         registry.unregister_with(|tables, removed| {
+            if !tables.scopes.release(holder, self.registration()) {
+                return;
+            }
             self.end(tables, removed);
             let remove_ended = |contents: &mut ScopeContents| {
-                contents.families.retain(|family| !family.has_ended())
+                contents.families.retain(|family| !family.has_ended());
+                contents.remove(self.registration());
             };
             removed.scopes.extend(tables.scopes.remove_from(&self.scope.labels, remove_ended));
         });

@@ -1,0 +1,23 @@
+//! Decides when to search a map for dead entries.
+
+use tachometer_support::sorted_map::SortedMap;
+
+/// Prunes a map of more than `MIN` entries whenever it has doubled, which takes constant time for
+/// each insertion on average.
+#[derive(Debug, Default)]
+pub(super) struct Pruning<const MIN: usize> {
+    len_after_pruning: usize,
+}
+
+impl<const MIN: usize> Pruning<MIN> {
+    pub(super) fn run_if_due<K, V>(
+        &mut self,
+        map: &mut SortedMap<K, V>,
+        prune: impl FnOnce(&mut SortedMap<K, V>),
+    ) {
+        if map.len() > MIN.max(2 * self.len_after_pruning) {
+            prune(map);
+            self.len_after_pruning = map.len();
+        }
+    }
+}
