@@ -182,10 +182,12 @@ impl Scopes {
         for contents in &ending {
             values.extend(contents.attached.iter().map(|value| (&contents.owners, value)));
         }
-        while let Some(index) =
-            values.iter().rposition(|(owners, value)| !owners.is_spared(value.item, spared))
-        {
-            values.swap_remove(index).1.owner.release();
+        let mut earlier_len = usize::MAX;
+        while values.len() < std::mem::replace(&mut earlier_len, values.len()) {
+            let is_unspared = |(owners, value): &mut (&Owners, &AttachedValue)| {
+                !owners.is_spared(value.item, spared)
+            };
+            values.extract_if(.., is_unspared).for_each(|(_, value)| value.owner.release());
         }
         for contents in &mut ending {
             let kept = contents.take_spared(spared);

@@ -120,7 +120,8 @@ pub(super) enum Spared<'a> {
     ByAny,
     /// Those of the peers of a released scope with these labels.
     ByPeers(&'a Labels),
-    /// Those of owners that neither contain this one nor are nested in it.
+    /// Those of owners that neither contain this one nor are nested in it. A shared value acts for the
+    /// scopes that use it, so it keeps nothing from them.
     ByOthersThan(&'a Holder),
     /// Those of another scope with the labels of this owner, or of a scope that it is nested in.
     ByTwinsOf(&'a Owner),
@@ -135,7 +136,10 @@ impl Spared<'_> {
                 scope.labels == *labels
                     || scope.is_shared_value && labels.iter().all(|it| scope.labels.contains(it))
             }),
-            Spared::ByOthersThan(Holder(own)) => !owner.is_within(own) && !own.is_within(owner),
+            Spared::ByOthersThan(Holder(own)) => {
+                let is_nested = owner.is_within(own) || own.is_within(owner);
+                !is_nested && (own.is_shared_value || !owner.is_shared_value)
+            }
             Spared::ByTwinsOf(own) => scopes.any(|scope| {
                 let own = own.identity();
                 let is_twin = |it: &Arc<Identity>| it.labels == scope.labels && !it.is_shared_value;

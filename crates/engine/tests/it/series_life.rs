@@ -121,6 +121,8 @@ struct Series {
     holds: Vec<Box<dyn Any>>,
     was_updated: bool,
     is_forgotten: bool,
+    /// The number of snapshots in a row that have found it unused and due to expire.
+    due_snapshots: u32,
 }
 
 /// The model of the plain series or the family: which components own it, and which have a handle
@@ -227,6 +229,11 @@ impl<M: Tested> Run<M> {
                 let last = self.live.remove(key).map(|series| series.value);
                 assert_eq!(M::read(&self.last, "members", key), last, "{key}: {:?}", self.steps);
             }
+            let is_due = self.live.contains_key(key) && self.may_expire(key, has_waited);
+            if let Some(series) = self.live.get_mut(key) {
+                series.due_snapshots = if is_due { series.due_snapshots + 1 } else { 0 };
+                assert!(series.due_snapshots < 6, "{key} does not expire: {:?}", self.steps);
+            }
             let live = self.live.get(key).map(|series| series.value);
             let expected = if M::IS_LEVEL { live.or(ended) } else { ended.or(live) };
             assert_eq!(shown, expected, "{key}: {:?}", self.steps);
@@ -279,7 +286,14 @@ impl<M: Tested> Run<M> {
         self.steps.push(format!("{call} {owner} {key} {n}"));
         match call {
             "register" => self.register(owner),
-            "snapshot" => self.snapshot(false),
+            "snapshot" => {
+                self.snapshot(false);
+                // A series is still in the snapshot that removes it, which can be its second as a
+                // due one. Only a later snapshot shows whether it has gone.
+                while self.live.values().any(|series| series.due_snapshots >= 2) {
+                    self.snapshot(false);
+                }
+            }
             "wait" => self.wait(),
             "drop" => {
                 self.components[owner] = Self::component(&self.registry);
@@ -335,7 +349,7 @@ impl<M: Tested> Run<M> {
                 if has_family {
                     let series = self.live.entry(key).or_default();
                     series.value += n;
-                    series.was_updated = true;
+                    (series.was_updated, series.due_snapshots) = (true, 0);
                     series.is_forgotten &= !M::IS_GAUGE;
                 }
             }
@@ -346,6 +360,7 @@ impl<M: Tested> Run<M> {
                     series.value += M::HOLD[0];
                     // Only a handle cancels `forget`.
                     series.is_forgotten &= M::HOLD != [0, 0];
+                    series.due_snapshots = 0;
                     series.holds.push(hold);
                 }
             }
