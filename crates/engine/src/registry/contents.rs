@@ -2,7 +2,7 @@
 //! series does not scan other scopes.
 
 use super::dynamic::DynamicFamily;
-use super::owners::{Holder, Item, Owner, Owners, Spared};
+use super::owners::{Holder, Item, Owner, Owners, SparedBy};
 use super::registration::Registration;
 use super::scope::Scope;
 use super::sorted_list::{Keyed, SortedList};
@@ -59,7 +59,7 @@ impl ScopeContents {
     }
 
     /// Removes and returns what is `spared`.
-    fn take_spared(&mut self, spared: Spared<'_>) -> ScopeContents {
+    fn take_spared(&mut self, spared: SparedBy<'_>) -> ScopeContents {
         let mut kept = ScopeContents::new(self.scope.clone());
         let mut owners = std::mem::take(&mut self.owners);
         let mut stays = |item| {
@@ -173,7 +173,7 @@ impl Scopes {
     pub(super) fn take_unspared(
         &mut self,
         labels: &Labels,
-        spared: Option<Spared<'_>>,
+        spared: Option<SparedBy<'_>>,
     ) -> Vec<ScopeContents> {
         let mut ending = self.remove_within(labels);
         let Some(spared) = spared else { return ending };

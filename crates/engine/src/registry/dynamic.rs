@@ -428,9 +428,12 @@ impl DynamicFamily {
         for position in members.positions_with(label, value) {
             members.states[position].is_forgotten = true;
             // Clear `is_touched`, so that a sweep can tell if it is used after this call.
+            let mut was_touched = false;
             for member in members.aliases.keys_of(&members.states[position]) {
-                member.is_touched.store(false, Ordering::Relaxed);
+                was_touched |= member.take_touched();
             }
+            // A gauge must keep its value if a handle cancels the removal.
+            members.states[position].was_changed_by_lookup |= was_touched;
         }
         self.request_full_sweep(&mut members);
     }

@@ -55,7 +55,7 @@ struct Identity {
 
 impl Identity {
     /// Returns this owner and those that it is nested in.
-    fn lineage<'a>(self: &'a Arc<Self>) -> impl Iterator<Item = &'a Arc<Identity>> {
+    fn lineage(self: &Arc<Self>) -> impl Iterator<Item = &Arc<Identity>> {
         std::iter::successors(Some(self), |identity| identity.outer.as_ref())
     }
 
@@ -115,32 +115,32 @@ impl Owner {
 
 /// Which claims keep an item from ending.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Spared<'a> {
+pub(super) enum SparedBy<'a> {
     /// Those of any owner.
-    ByAny,
+    Any,
     /// Those of the peers of a released scope with these labels.
-    ByPeers(&'a Labels),
+    Peers(&'a Labels),
     /// Those of owners that neither contain this one nor are nested in it. A shared value acts for the
     /// scopes that use it, so it keeps nothing from them.
-    ByOthersThan(&'a Holder),
+    OthersThan(&'a Holder),
     /// Those of another scope with the labels of this owner, or of a scope that it is nested in.
-    ByTwinsOf(&'a Owner),
+    TwinsOf(&'a Owner),
 }
 
-impl Spared<'_> {
+impl SparedBy<'_> {
     fn includes(self, owner: &Arc<Identity>) -> bool {
         let mut scopes = owner.lineage().filter(|scope| scope.has_views());
         match self {
-            Spared::ByAny => true,
-            Spared::ByPeers(labels) => scopes.any(|scope| {
+            SparedBy::Any => true,
+            SparedBy::Peers(labels) => scopes.any(|scope| {
                 scope.labels == *labels
                     || scope.is_shared_value && labels.iter().all(|it| scope.labels.contains(it))
             }),
-            Spared::ByOthersThan(Holder(own)) => {
+            SparedBy::OthersThan(Holder(own)) => {
                 let is_nested = owner.is_within(own) || own.is_within(owner);
                 !is_nested && (own.is_shared_value || !owner.is_shared_value)
             }
-            Spared::ByTwinsOf(own) => scopes.any(|scope| {
+            SparedBy::TwinsOf(own) => scopes.any(|scope| {
                 let own = own.identity();
                 let is_twin = |it: &Arc<Identity>| it.labels == scope.labels && !it.is_shared_value;
                 !scope.is_shared_value && !own.is_within(scope) && own.lineage().any(is_twin)
@@ -219,7 +219,7 @@ impl Owners {
         self.claims.starting_at(&(item, 0)).take_while(move |(key, _)| key.0 == item)
     }
 
-    pub(super) fn is_spared(&self, item: Item, spared: Spared<'_>) -> bool {
+    pub(super) fn is_spared(&self, item: Item, spared: SparedBy<'_>) -> bool {
         let mut owners = self.claims_of(item).filter_map(|(_, claim)| claim.owner());
         owners.any(|owner| spared.includes(owner))
     }
@@ -228,7 +228,7 @@ impl Owners {
     pub(super) fn release(&mut self, item: Item, holder: Option<&Holder>) -> bool {
         let Some(holder) = holder else { return true };
         self.claims.remove(&(item, Arc::as_ptr(&holder.0).addr()));
-        !self.is_spared(item, Spared::ByOthersThan(holder))
+        !self.is_spared(item, SparedBy::OthersThan(holder))
     }
 
     /// Forgets the claims of an item that has ended. They pass to its `successor`, if it has one.
@@ -276,8 +276,8 @@ mod tests {
             owners.claim_item(Some(&Owner::new(Labels::default(), outer.cloned())), item);
             assert!(owners.claims.len() <= MIN_CLAIMS_TO_PRUNE);
         }
-        assert!(owners.is_spared(item, Spared::ByAny));
+        assert!(owners.is_spared(item, SparedBy::Any));
         outer.release();
-        assert!(!owners.is_spared(item, Spared::ByAny));
+        assert!(!owners.is_spared(item, SparedBy::Any));
     }
 }

@@ -4,7 +4,7 @@
 //! called and the earlier stands by. It returns if the later one ends first, as when the replacement
 //! fails to start.
 
-use super::owners::{Item, Spared};
+use super::owners::{Item, SparedBy};
 use super::unregister::RemovedItems;
 use super::{Registration, Registry, Tables};
 use std::sync::Arc;
@@ -23,7 +23,7 @@ impl Tables {
             return false;
         };
         if !matches!(earlier.source(0), ValueSource::Callback(_))
-            || !contents.owners.is_spared(Item::of(earlier), Spared::ByTwinsOf(owner))
+            || !contents.owners.is_spared(Item::of(earlier), SparedBy::TwinsOf(owner))
         {
             return false;
         }
@@ -57,7 +57,7 @@ impl Tables {
             let (item, definition) = (Item::of(&callback), &callback.definition);
             let series = callback.labels_at(0);
             let family = self.families.get(&definition.name).filter(|family| {
-                family.definition == *definition && contents.owners.is_spared(item, Spared::ByAny)
+                family.definition == *definition && contents.owners.is_spared(item, SparedBy::Any)
             });
             match family.map(|family| family.live_series(series).is_some()) {
                 Some(true) => contents.standby.insert(0, callback.clone()),

@@ -27,7 +27,7 @@
 use super::allocation::{NO_HDR_SLOT, width_of};
 use super::borrowed_slots::BorrowedSlots;
 use super::contents::ScopeContents;
-use super::owners::{Holder, Spared};
+use super::owners::{Holder, SparedBy};
 use super::registration::Flag;
 use super::scan::CHUNK_LEN;
 use super::series_labels::Labelled as _;
@@ -107,8 +107,8 @@ impl Registry {
         }
         let is_replaced = self.carried.as_ref().is_some_and(|carried| carried.unregister());
         self.inner.unregister_with(|tables, removed| {
-            let peers = self.holder_if_used().map(|_| Spared::ByPeers(&self.scope));
-            let spared = if is_replaced { Some(Spared::ByAny) } else { peers };
+            let peers = self.holder_if_used().map(|_| SparedBy::Peers(&self.scope));
+            let spared = if is_replaced { Some(SparedBy::Any) } else { peers };
             if let Some(owner) = &self.owner {
                 owner.release();
             }

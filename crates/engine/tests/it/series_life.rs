@@ -166,7 +166,7 @@ impl<M: Tested> Run<M> {
             registry,
             engine,
             clock,
-            expires: seed % 2 == 0,
+            expires: seed.is_multiple_of(2),
             plain: Ownership::default(),
             family: Ownership::default(),
             live: BTreeMap::new(),
