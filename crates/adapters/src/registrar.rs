@@ -26,8 +26,8 @@ use std::collections::{HashMap, HashSet};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use tachometer_engine::adapter::{
-    GaugeChange, Lease, OmittedValues, SlotGuard, attached, configured_family_limit, register_slot,
-    scope_without_overridden, unbind,
+    GaugeChange, Lease, OmittedValues, SlotGuard, configured_family_limit, register_slot,
+    scope_without_overridden, shared, unbind,
 };
 use tachometer_engine::columns::is_histogram;
 use tachometer_engine::diagnostics::{Level, log_message};
@@ -163,6 +163,7 @@ impl Registrar {
     /// Creates the state of one adapter. `adapter` is the adapter's name, such as `metrics` or
     /// `opentelemetry`.
     pub(crate) fn new(registry: &Registry, adapter: &'static str) -> Result<Registrar, Error> {
+        let (table, registry) = &shared(registry, adapter, |_| ForkLock::default());
         Ok(Registrar {
             registry: registry.downgrade(),
             scope: registry.constant_labels().to_vec(),
@@ -171,7 +172,7 @@ impl Registrar {
             ignores_case: adapter == "opentelemetry",
             refused: RefusalCounters::new(registry, adapter)?,
             unexported: Registry::new(),
-            table: attached(registry, adapter, ForkLock::default),
+            table: Arc::clone(table),
         })
     }
 
