@@ -126,6 +126,8 @@
 //!
 //! [`HistoryBuilder::max_bytes`] limits memory use. At the limit, retention is shortened, beginning
 //! with the oldest block of the coarsest tier (`tachometer_history_dropped_chunks_total`).
+//! Metrics with more than 1,000 series lose their old rows first, until together they take a quarter
+//! of the limit or have only their recent rows left.
 //!
 //! The bookkeeping for series, not counting their rows, may take two thirds of the limit. It needs
 //! about 150 bytes for a series that has not changed, and 450 bytes for one that has. When the two

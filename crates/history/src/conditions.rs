@@ -8,6 +8,7 @@ use crate::store::priority::Purpose;
 use crate::store::timeline::millis;
 use crate::store::{MIN_RETENTION_MS, Store};
 use tachometer_engine::diagnostics::{Condition, Level, Part, log_message};
+use tachometer_engine::limits::LARGE_FAMILY_SERIES;
 use tachometer_engine::runtime::EngineHandle;
 use tachometer_support::sync::Mutex;
 
@@ -76,6 +77,8 @@ pub(crate) struct Status {
     has_default_tiers: bool,
     /// The age of the oldest row, in milliseconds.
     retention_ms: i64,
+    /// Whether large metrics have a shorter retention than that.
+    has_shortened_metrics: bool,
     /// The time of the last snapshot, in milliseconds.
     now_ms: i64,
     /// How long a data loss continues to be reported, in milliseconds. A full history drops data
@@ -93,6 +96,7 @@ impl Status {
         Status {
             has_default_tiers: tiers.eq(default_tiers),
             retention_ms: store.retained_times().map_or(0, |(oldest, newest)| newest - oldest),
+            has_shortened_metrics: store.has_shortened_metrics(),
             refused: store.refused_count(),
             refused_purpose: store.refused_purpose(),
             truncations: store.stats().truncations,
@@ -154,8 +158,14 @@ impl Conditions {
             && status.retention_ms >= MIN_RETENTION_MS;
         if is_memory_full && is_expected && !std::mem::replace(&mut last.has_logged_limit, true) {
             let seconds = status.retention_ms / 1_000;
+            let exception = match status.has_shortened_metrics {
+                true => {
+                    format!(", but less of metrics with more than {LARGE_FAMILY_SERIES} series")
+                }
+                false => String::new(),
+            };
             let message = format!(
-                "the history has reached its default limit of {max_bytes} bytes, and retains about {seconds} s; \
+                "the history has reached its default limit of {max_bytes} bytes, and retains about {seconds} s{exception}; \
                  to retain more, raise its max_bytes"
             );
             log_message(Level::Warn, message);

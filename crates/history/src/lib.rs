@@ -284,7 +284,7 @@ impl History {
                 reason: waiting::STILL_LOADING.to_owned(),
             });
         }
-        let rows = Rows::of_all_tiers(&store, after, to);
+        let rows = Rows::of_all_tiers(&store, name, after, to);
         let same_name = || store.series().named(|other| other == name);
         let has_wanted_labels = |series: &&Series| has_labels(&series.key.labels, labels);
         let read = |series| Some((series, SeriesData::read(&store, series, &rows)?));
@@ -316,6 +316,9 @@ impl History {
 
     /// Returns the times of the oldest retained row and of the latest snapshot, as durations since
     /// the Unix epoch. Returns `None` before the first snapshot.
+    ///
+    /// At the memory limit, a metric with more than 1,000 series may have fewer rows. The
+    /// [bounds](Window::bounds) of its window show how many.
     pub fn kept(&self) -> Option<(Duration, Duration)> {
         let store = self.store();
         let engine_time = |time| duration_from_millis(store.timeline().to_engine_time(time));

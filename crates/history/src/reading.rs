@@ -47,12 +47,13 @@ pub(crate) struct SeriesData {
 }
 
 impl Rows {
-    /// Returns the rows later than `after`, up to and including `to`. Both are engine times in
-    /// milliseconds, which can differ from the stored times; see
+    /// Returns the rows of the metric `name` later than `after`, up to and including `to`. Both are
+    /// engine times in milliseconds, which can differ from the stored times; see
     /// [`timeline`](crate::store::timeline).
-    pub(crate) fn of_all_tiers(store: &Store, after: i64, to: i64) -> Rows {
+    pub(crate) fn of_all_tiers(store: &Store, name: &str, after: i64, to: i64) -> Rows {
         // Some series have lost their rows before `trimmed_before_ms`, so start no earlier.
-        let after = store.trimmed_before_ms().map_or(after, |trimmed_before_ms| {
+        let trimmed_before_ms = store.trimmed_before_ms().max(store.shortened_before_ms(name));
+        let after = trimmed_before_ms.map_or(after, |trimmed_before_ms| {
             after.max(store.timeline().to_engine_time(trimmed_before_ms))
         });
         let slices = store
@@ -103,7 +104,11 @@ impl SeriesData {
     /// Returns the columns of `series`, or `None` if it has no data in `rows`.
     pub(crate) fn read(store: &Store, series: &Series, rows: &Rows) -> Option<SeriesData> {
         let column = |slice: &BlockSlice| {
-            store.tiers()[slice.tier].column(series.id, series.value_type, slice.block)
+            let tier = &store.tiers()[slice.tier];
+            if tier.has_dropped(series, slice.block) {
+                return None;
+            }
+            tier.column(series.id, series.value_type, slice.block)
         };
         let columns: Box<[_]> = rows.slices.iter().map(column).collect();
         columns.iter().any(Option::is_some).then(|| SeriesData {

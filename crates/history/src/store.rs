@@ -15,6 +15,7 @@ mod constant;
 pub(crate) mod feed;
 mod index;
 mod labels;
+mod large;
 mod layouts;
 pub(crate) mod loading;
 mod memory;

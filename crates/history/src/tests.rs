@@ -204,7 +204,7 @@ fn staged_scalars_are_read_like_flushed_ones() {
         }
         // The finest tier retains at least 300 rows.
         let recent = &snapshots[snapshots.len().saturating_sub(300)..];
-        let rows = Rows::of_all_tiers(&store, recent[0].0 - 1, i64::MAX);
+        let rows = Rows::of_all_tiers(&store, "", recent[0].0 - 1, i64::MAX);
         for series in store.iter() {
             let Some(index) = series.key.label("at") else { continue };
             let index: usize = index.parse().unwrap();
@@ -296,7 +296,7 @@ fn a_partly_compressed_column_is_readable_and_accounted_for() {
         let is_partial = store.compression_states().contains(&true);
         partial_snapshots += u64::from(is_partial);
         if is_partial && partial_snapshots % 5 == 0 || step == 699 {
-            let rows = Rows::of_all_tiers(&store, 0, i64::MAX);
+            let rows = Rows::of_all_tiers(&store, "", 0, i64::MAX);
             for series in store.iter().filter(|series| series.key.is_histogram()) {
                 let reading =
                     SeriesData::read(&store, series, &rows).expect("the series is stored");
@@ -355,7 +355,7 @@ fn scalars_are_correct_after_the_block_of_their_staged_rows_is_dropped() {
     for _ in 0..70 {
         fixture.append(&mut store);
     }
-    let rows = Rows::of_all_tiers(&store, 0, i64::MAX);
+    let rows = Rows::of_all_tiers(&store, "", 0, i64::MAX);
     for series in store.iter().filter(|series| series.key.definition.name == "level") {
         let mut found = Vec::new();
         SeriesData::read(&store, series, &rows)

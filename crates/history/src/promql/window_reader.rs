@@ -129,6 +129,8 @@ pub(super) struct WindowReader<'a> {
     /// The number of the window's first row, if the window is in the finest tier and is known to
     /// have all rows of every series.
     complete_from: Option<u64>,
+    /// See [`Store::has_shortened_metrics`].
+    may_lack_blocks: bool,
     /// The result of the last call of [`WindowReader::find_ranges`].
     pub(super) ranges: Vec<ContinuousRange<'a>>,
 }
@@ -186,7 +188,16 @@ impl<'a> WindowReader<'a> {
             .map_or(i64::MIN, |time| store.timeline().to_engine_time(time));
         let complete = extent.as_ref().filter(|extent| trimmed_before_ms <= extent.first_ms);
         let complete_from = complete.map(|extent| extent.rows.start);
-        WindowReader { store, extent, slices, zeros, complete_from, ranges: Vec::new() }
+        let may_lack_blocks = store.has_shortened_metrics();
+        WindowReader {
+            store,
+            extent,
+            slices,
+            zeros,
+            complete_from,
+            may_lack_blocks,
+            ranges: Vec::new(),
+        }
     }
 
     /// Returns `true` if a series is known to have had its current value since before the window,
@@ -199,6 +210,16 @@ impl<'a> WindowReader<'a> {
         entry.in_layout
             && tier.staged.is_idle_before(entry.id, extent.rows.start)
             && (self.complete_from.is_some() || tier.storage.columns(entry.id).is_none())
+            && !self.has_dropped_rows(entry)
+    }
+
+    /// Whether the metric of `entry` has lost rows of the window that other metrics still have.
+    #[inline]
+    fn has_dropped_rows(&self, entry: &SelectedEntry) -> bool {
+        let tier = &self.store.tiers()[0];
+        self.may_lack_blocks
+            && (self.extent.as_ref().zip(self.store.get(entry.id)))
+                .is_some_and(|(extent, series)| tier.has_dropped(series, extent.first_block))
     }
 
     /// Writes the index and the value of a series' rows to `out`, leaving out those that are known to

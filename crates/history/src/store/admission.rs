@@ -253,9 +253,10 @@ impl Store {
         }
         let now = self.stats.snapshots;
         let step_ms = self.tiers[0].step_ms as u64;
+        let large = self.large_metrics();
 
         let candidates = self.iter().filter(|series| is_candidate(self, series));
-        let ranked = candidates.map(|series| (Rank::of(series, now, step_ms), series.id));
+        let ranked = candidates.map(|series| (Rank::of(series, &large, now, step_ms), series.id));
         // Usually only a few series are evicted, so a heap is faster than sorting all of them.
         let mut victims: BinaryHeap<_> =
             ranked.filter(|(rank, _)| rank.eviction() <= max_eviction).map(Reverse).collect();

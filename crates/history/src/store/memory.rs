@@ -4,7 +4,7 @@
 //! snapshots. At the memory limit, these steps are taken in order until the store fits:
 //!
 //! 1. Drop the oldest closed block of the coarsest tier that has one. In the finest tier, this step
-//!    spares the blocks that rules read.
+//!    spares the blocks that rules read. [Large](super::large) metrics take this step first.
 //! 2. If there are rules, drop what no rule reads: ended series, the open blocks of the
 //!    coarser tiers, each series' older blocks, and finally live series. A coarser tier that was
 //!    emptied [pauses](Store::skips_row).
@@ -218,6 +218,7 @@ impl Store {
         let lookback_ms = self.longest_rule_lookback_ms();
         let read_from = lookback_ms.map(|lookback_ms| now - lookback_ms.max(MIN_RETENTION_MS));
         let has_rules = read_from.is_some();
+        self.shorten_large_metrics(now);
         while self.bytes() > self.memory.max_bytes {
             let is_droppable = |&index: &usize| {
                 let last = self.tiers[index].oldest_block_end();
@@ -347,29 +348,33 @@ impl Store {
             let id = (sweep.next_id % self.series.id_count()) as u32;
             sweep.next_id = id as usize + 1;
             sweep.remaining -= 1;
-            if self.tiers[tier].storage.columns(id).is_none() {
-                continue;
-            }
-
-            // Write the buffered rows now, so that no row of a dropped block is added later.
-            self.flush_staged(tier, id);
-            self.tiers[tier].edit_columns(id, |columns, tier| {
-                let first = tier.first_block;
-                columns.close_before(tier.open_block(), tier);
-                dropped += columns.drop_before(first);
-                if !columns.chunks.is_empty() {
-                    columns.edit_chunk(0, |chunk| {
-                        chunk.drop_blocks_before(first, tier.block_len(first))
-                    });
-                }
-            });
-            self.tiers[tier].drop_unneeded_columns(id, self.series.value_types[id as usize]);
+            dropped += self.drop_chunks_before(tier, id, self.tiers[tier].first_block);
         }
 
         let has_finished_sweep = remaining > 0 && remaining <= max_series;
         if has_finished_sweep {
             self.remove_expired_series();
         }
+        dropped
+    }
+
+    /// Drops the chunks of a series before the block `first`, and returns their number.
+    pub(super) fn drop_chunks_before(&mut self, tier: usize, id: u32, first: u32) -> u64 {
+        if self.tiers[tier].storage.columns(id).is_none() {
+            return 0;
+        }
+        // Write the buffered rows now, so that no row of a dropped block is added later.
+        self.flush_staged(tier, id);
+        let mut dropped = 0;
+        self.tiers[tier].edit_columns(id, |columns, tier| {
+            columns.close_before(tier.open_block(), tier);
+            dropped = columns.drop_before(first);
+            if !columns.chunks.is_empty() {
+                columns
+                    .edit_chunk(0, |chunk| chunk.drop_blocks_before(first, tier.block_len(first)));
+            }
+        });
+        self.tiers[tier].drop_unneeded_columns(id, self.series.value_types[id as usize]);
         dropped
     }
 

@@ -2,6 +2,7 @@
 //!
 //! The memory of a series here excludes its rows.
 
+use crate::store::large::LargeMetrics;
 use crate::store::priority::Purpose;
 use crate::store::series::Series;
 use std::cmp::Reverse;
@@ -30,6 +31,10 @@ const _: () = assert!(
 /// Recorded series may use this share of the limit, so that rules with unbounded labels cannot
 /// displace the application's series.
 pub(super) const RECORDED: Share = Share(1, 4);
+
+/// In a full store, [large](super::large) metrics lose their old rows first, down to this share of
+/// the limit.
+pub(super) const LARGE: Share = Share(1, 4);
 
 /// Ended series may use this share of the limit, or [`MIN_ENDED_BYTES`] if that is more.
 pub(super) const ENDED: Share = Share(1, 4);
@@ -61,19 +66,21 @@ impl Eviction {
     pub(super) const ALL: Eviction = Eviction::UpTo(Purpose::Pages);
 }
 
-/// A series' place in the order of eviction. Lower ranks are evicted first.
+/// A series' place in the order of eviction. Lower ranks are evicted first. Within each variant,
+/// the series of [large](super::large) metrics go first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Rank {
-    EndedUnread { last_seen: u64 },
+    EndedUnread { is_small: bool, last_seen: u64 },
     LiveUnread(LiveRank),
-    EndedRead { last_seen: u64 },
+    EndedRead { is_small: bool, last_seen: u64 },
     LiveRead(Purpose, LiveRank),
-    EndedPaging { last_seen: u64 },
+    EndedPaging { is_small: bool, last_seen: u64 },
     LivePaging(LiveRank),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct LiveRank {
+    is_small: bool,
     /// Histograms go first, because they have the largest rows.
     is_scalar: bool,
     /// The newest series go first, which keeps older metrics complete.
@@ -82,10 +89,15 @@ pub(super) struct LiveRank {
 
 impl Rank {
     /// Returns the rank of a series at the snapshot number `now`. Snapshots are `step_ms` apart.
-    pub(super) fn of(series: &Series, now: u64, step_ms: u64) -> Rank {
+    pub(super) fn of(series: &Series, large: &LargeMetrics, now: u64, step_ms: u64) -> Rank {
+        let is_small = !large.contains(series);
         let Series { last_seen, lookback_ms, serial, .. } = *series;
         if series.is_live {
-            let rank = LiveRank { is_scalar: !series.key.is_histogram(), serial: Reverse(serial) };
+            let rank = LiveRank {
+                is_small,
+                is_scalar: !series.key.is_histogram(),
+                serial: Reverse(serial),
+            };
             match series.purpose {
                 Purpose::Queries => Rank::LiveUnread(rank),
                 Purpose::Pages => Rank::LivePaging(rank),
@@ -93,11 +105,11 @@ impl Rank {
             }
         } else if now.saturating_sub(last_seen) * step_ms < u64::from(lookback_ms) {
             match series.purpose {
-                Purpose::Pages => Rank::EndedPaging { last_seen },
-                _ => Rank::EndedRead { last_seen },
+                Purpose::Pages => Rank::EndedPaging { is_small, last_seen },
+                _ => Rank::EndedRead { is_small, last_seen },
             }
         } else {
-            Rank::EndedUnread { last_seen }
+            Rank::EndedUnread { is_small, last_seen }
         }
     }
 

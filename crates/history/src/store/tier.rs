@@ -9,7 +9,8 @@ use crate::limits::{HISTORY_BLOCK_ROWS, MAX_STAGED_ROWS, MIN_DEFERRAL_SNAPSHOTS}
 use crate::store::slowest::Slowest;
 use crate::store::staged::{IdSet, Staged};
 use crate::store::storage::TierStorage;
-use std::collections::VecDeque;
+use foldhash::fast::RandomState;
+use std::collections::{HashMap, VecDeque};
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -39,6 +40,8 @@ pub(crate) struct Tier {
     closed_bytes: usize,
     /// The sequence number of the oldest closed block.
     pub(crate) first_block: u32,
+    /// The oldest block of each [large](super::large) metric that has lost earlier ones, by name.
+    pub(super) shortened: HashMap<String, u32, RandomState>,
     /// The time at which the new series of the tier's very first row were zero, if it is known.
     pub(crate) zero_time: Option<i64>,
     /// Times of the open block's rows.
@@ -245,6 +248,11 @@ impl Tier {
     pub(crate) fn block_from(&self, time: i64) -> (u32, Option<i64>) {
         let index = self.blocks.partition_point(|closed| closed.last_ms < time);
         (self.first_block + index as u32, self.block_start_time(index))
+    }
+
+    /// The time of the first row of `block`, which must be retained.
+    pub(super) fn block_start(&self, block: u32) -> Option<i64> {
+        self.block_start_time((block - self.first_block) as usize)
     }
 
     /// The time of the first row of `self.blocks[index]`. The index after the closed blocks stands

@@ -55,6 +55,9 @@ impl Series {
     /// If the series is a [deferred](super::staged) histogram, whose increase in the tier's last
     /// row has not been computed yet, the view leaves out that row.
     pub(crate) fn view<'a>(&self, block: u32, tier: &'a Tier) -> Option<View<'a>> {
+        if tier.has_dropped(self, block) {
+            return None;
+        }
         let staged = &tier.staged;
         let state = tier.staged.state(self.id);
         let columns = match *tier.storage.get(self.id) {

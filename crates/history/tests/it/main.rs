@@ -2,6 +2,7 @@
 
 mod counting;
 mod durations;
+mod flood;
 mod heap;
 mod log;
 mod memory;
