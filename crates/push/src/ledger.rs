@@ -5,6 +5,7 @@
 //! pusher stops. Until it has the claim it *stands by*, because the usual way to replace a pusher
 //! starts the new one before it drops the old one.
 
+use super::gap::Gap;
 use super::protocol::Payload;
 use super::route::Route;
 use super::validated::ValidatedTarget;
@@ -31,6 +32,8 @@ pub(super) struct Position {
     pub(super) unsent: Vec<Payload>,
     /// The removed series whose final values are in no push yet.
     pub(super) removed: RemovedSeries,
+    /// The series that were removed since the pusher stopped.
+    pub(super) gap: Arc<Gap>,
 }
 
 /// The input of one push.

@@ -13,6 +13,7 @@
 mod datagrams;
 mod filter;
 mod formats;
+mod gap;
 #[cfg(feature = "grpc")]
 mod grpc;
 mod gzip;
@@ -98,7 +99,7 @@ use target_state::{StartContext, TargetState};
 ///
 /// A destination is an address and its headers other than `Authorization`. The new target must also
 /// have the old one's name, or its filter and labels. The last updates of a series that is removed
-/// while no pusher runs are not sent.
+/// while no pusher runs are sent too, unless only a later engine has seen them.
 ///
 /// # Metrics
 ///

@@ -4,6 +4,7 @@
 //! also has a [`Sender`], a separate thread that sends the first payload in the spool. The pusher's
 //! thread therefore never waits for the network.
 
+use super::gap::Gap;
 use super::sender::{Attempt, Sender, SpoolHead};
 use super::status::{Flush, TargetStatus};
 use super::target_state::{DueSnapshot, TargetState};
@@ -11,7 +12,7 @@ use std::sync::Arc;
 use std::sync::mpsc::{self, Receiver};
 use std::time::{Duration, Instant};
 use tachometer_engine::Snapshot;
-use tachometer_engine::columns::{RemovedSeries, SumTracker};
+use tachometer_engine::columns::{RemovedSeries, SnapshotPreparer, SumTracker};
 use tachometer_engine::resources::{CpuGuard, Work};
 use tachometer_engine::runtime::EngineHandle;
 use tachometer_net::client::Deadline;
@@ -190,6 +191,7 @@ impl Scheduler {
     /// Ends the standby of the target at `index`, unless it must wait for another pusher.
     fn resume_target(&mut self, index: usize, is_push_due: bool) {
         let Some(position) = self.targets[index].claim_destination(is_push_due) else { return };
+        let removed_until = position.gap.clone().end(&self.engine);
         // The earlier pusher may have sent a snapshot that this one has not seen yet.
         self.shared.record_snapshot(self.engine.latest());
         let engine = self.engine.clone();
@@ -198,9 +200,15 @@ impl Scheduler {
             let LatestSnapshot { latest, removals, .. } = &mut *shared.latest_snapshot.lock();
             // The position has the removed series that the earlier pusher has not sent.
             removals[index].series = RemovedSeries::default();
+            let missed = removed_until(latest);
             if let Some(tracker) = new_tracker {
-                tracker.advance(latest.clone());
+                // The tracker sees the missed series end with the next snapshot, and then filters
+                // and sums them like any others.
+                let is_final = false;
+                tracker.advance(SnapshotPreparer::default().prepare(latest, &missed, is_final).0);
                 removals[index].tracker = Some(tracker);
+            } else if removals[index].tracker.is_none() {
+                target.add_missed(missed);
             }
         });
     }
@@ -329,7 +337,8 @@ impl Scheduler {
         }
         let has_loss = self.targets.iter().any(|target| target.has_lost_data);
         let close = |(index, target): (usize, TargetState)| {
-            target.close(self.shared.take_push_input(index).1)
+            let (latest, removed) = self.shared.take_push_input(index);
+            target.close(removed, || Gap::begin(&self.engine, latest.snapshot))
         };
         let targets: Vec<TargetStatus> = self.targets.into_iter().enumerate().map(close).collect();
         *self.shared.status.lock() = targets.clone();

@@ -7,6 +7,7 @@
 mod handover;
 mod responses;
 
+use super::gap::Gap;
 use super::gzip;
 use super::ledger::Ledger;
 use super::metrics::{self, DropReason, FailureReason, Reporter, TargetMetrics};
@@ -17,7 +18,7 @@ use super::spool::Spool;
 use super::status::TargetStatus;
 use super::validated::ValidatedTarget;
 use crate::limits::MAX_PUSH_GONE_SERIES;
-use handover::Handover;
+use handover::{Handover, INHERITED_GENERATION};
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -350,11 +351,14 @@ impl TargetState {
         }
     }
 
-    /// Counts a lost payload, requeues its removed series, and notifies the protocol. If an earlier
-    /// process prepared the payload, `part` is `None` and the payload is only counted.
+    /// Counts a lost payload, requeues its removed series, and notifies the protocol. A payload
+    /// that is inherited, or whose `part` is `None` because an earlier process prepared it, is only
+    /// counted.
     fn handle_lost_payload(&mut self, part: Option<Part>, reason: DropReason) {
         self.count_drop(reason);
-        let Some(part) = part else { return };
+        let Some(part) = part.filter(|part| part.generation != INHERITED_GENERATION) else {
+            return;
+        };
         self.record_loss();
         self.sent_gauges = Cursor::new(Tracked::Scalars);
         // Requeue all of the snapshot's removed series. Some may have been delivered in another of
@@ -433,13 +437,18 @@ impl TargetState {
     }
 
     /// Closes the spool. The returned status counts the payloads that were not delivered before the
-    /// pusher stopped. `removed` has the series that were removed after the final snapshot.
-    pub(super) fn close(mut self, removed: RemovedSeries) -> TargetStatus {
+    /// pusher stopped. `removed` has the series that were removed after the final snapshot, and `gap`
+    /// follows the snapshots from then on.
+    pub(super) fn close(
+        mut self,
+        removed: RemovedSeries,
+        gap: impl FnOnce() -> Arc<Gap>,
+    ) -> TargetStatus {
         let waiting = self.spool.len() + usize::from(self.deferred_snapshot.is_some());
         let waiting_bytes = self.spool.bytes();
         self.spool.is_sending = false;
         let unsent = self.spool.close();
-        self.hand_over(&unsent, removed);
+        self.hand_over(&unsent, removed, gap);
         for entry in unsent {
             self.handle_lost_payload(entry.part, DropReason::Shutdown);
         }

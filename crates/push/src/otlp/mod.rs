@@ -104,7 +104,8 @@ impl Protocol for OtlpProtocol {
     }
 
     /// Retries only 429, 502, 503 and 504, as the specification requires
-    /// (<https://opentelemetry.io/docs/specs/otlp/#failures-1>).
+    /// (<https://opentelemetry.io/docs/specs/otlp/#failures-1>). The pusher still repeats a delta
+    /// that gets 500 twice in a row, because every later one would include it.
     fn unavailable(
         &mut self,
         _part: Option<Part>,

@@ -275,6 +275,16 @@ impl Spool {
         count
     }
 
+    /// Returns whether the entries take at most half of the capacity.
+    pub(super) fn is_half_empty(&self) -> bool {
+        self.len() <= self.capacity.entries / 2 && self.bytes <= self.max_bytes() / 2
+    }
+
+    /// Returns the parts of the payloads that this process has prepared, in order.
+    pub(super) fn parts_mut(&mut self) -> impl Iterator<Item = &mut Part> {
+        self.entries.iter_mut().filter_map(|entry| entry.part.as_mut())
+    }
+
     /// Returns the generation of the oldest snapshot that this process has a payload queued for.
     pub(super) fn oldest_generation(&self) -> Option<u64> {
         self.entries.iter().filter_map(|entry| Some(entry.part?.generation)).min()

@@ -5,9 +5,12 @@
 //! them. This works for any format of deltas, and after the settings have changed.
 //!
 //! The payloads that the earlier pusher could not deliver are *inherited*. No later delta includes
-//! them, so one that is refused is set aside, and queued again ahead of each push.
+//! them, so one that is refused is set aside, and queued again ahead of each push. A delta that
+//! keeps getting 500 is *detached*: it becomes inherited too, so that a later one can be tried
+//! without it.
 
 use super::{PROTOCOL_PANICKED, StartContext, TargetState};
+use crate::gap::Gap;
 use crate::ledger::{Account, Position, Push};
 use crate::metrics::{DropReason, FailureReason};
 use crate::protocol::{Part, Payload};
@@ -23,7 +26,7 @@ use tachometer_engine::diagnostics::{self, Level, log_message};
 use tachometer_engine::runtime::EngineHandle;
 
 /// The generation of inherited payloads, which no pushed snapshot has.
-const INHERITED_GENERATION: u64 = 0;
+pub(super) const INHERITED_GENERATION: u64 = 0;
 
 /// Follows what a target of deltas has received.
 pub(super) struct Handover {
@@ -102,12 +105,37 @@ impl TargetState {
         position: Position,
         engine: &EngineHandle,
     ) -> Option<Arc<SumTracker>> {
-        let Position { last_push, unsent, removed } = position;
+        let Position { last_push, unsent, removed, .. } = position;
         self.max_removed = self.max_removed.max(removed.required_limit());
         let tracker = last_push.and_then(|push| self.replay(push, engine));
         self.queue_inherited(unsent);
         self.removed_series = removed;
         tracker
+    }
+
+    /// Adds the series that were removed while no pusher ran to the next push.
+    pub(crate) fn add_missed(&mut self, missed: RemovedSeries) {
+        self.max_removed += missed.required_limit();
+        self.removed_series.join(missed, self.max_removed);
+    }
+
+    /// Detaches the queued deltas, and queues the deferred snapshot behind them. Does nothing if the
+    /// spool might overflow, because no later delta would make up for a dropped one.
+    pub(super) fn detach_deltas(&mut self) {
+        let Some(handover) = &mut self.handover else { return };
+        let Some(snapshot) = self.deferred_snapshot.take_if(|_| self.spool.is_half_empty()) else {
+            return;
+        };
+        let attached = self.spool.parts_mut().filter(|it| it.generation != INHERITED_GENERATION);
+        let detach = |part: &mut Part| {
+            std::mem::replace(part, Part { generation: INHERITED_GENERATION, index: part.index })
+        };
+        let parts = Vec::from_iter(attached.map(detach));
+        handover.has_requeued &= parts.is_empty();
+        for part in parts {
+            self.tell_protocol(|protocol| protocol.acknowledged(part, &[]));
+        }
+        self.prepare(&snapshot);
     }
 
     fn queue_inherited(&mut self, payloads: Vec<Payload>) {
@@ -125,11 +153,11 @@ impl TargetState {
             && entry.part.is_none_or(|part| part.generation == INHERITED_GENERATION)
     }
 
-    /// Keeps a refused inherited payload for the next push. One that is invalid gets only a second
-    /// attempt, as any delta does.
-    pub(super) fn set_aside(&mut self, entry: &Entry, is_invalid: bool) {
+    /// Keeps a refused inherited payload for the next push. One whose content is to blame gets only
+    /// a second attempt, as any delta does.
+    pub(super) fn set_aside(&mut self, entry: &Entry, is_blamed: bool) {
         self.count_drop(DropReason::Refused);
-        if let Some(handover) = self.handover.as_mut().filter(|it| !(is_invalid && it.has_requeued))
+        if let Some(handover) = self.handover.as_mut().filter(|it| !(is_blamed && it.has_requeued))
         {
             handover.set_aside.push(Payload::clone(&entry.payload));
         }
@@ -210,7 +238,12 @@ impl TargetState {
 
     /// Leaves the target's position in the ledger. `unsent` has the payloads that are only in
     /// memory, and `removed` the series that were removed after the final snapshot.
-    pub(super) fn hand_over(&mut self, unsent: &[Entry], removed: RemovedSeries) {
+    pub(super) fn hand_over(
+        &mut self,
+        unsent: &[Entry],
+        removed: RemovedSeries,
+        gap: impl FnOnce() -> Arc<Gap>,
+    ) {
         let Some(mut handover) = self.handover.take().filter(|it| it.account.has_claim()) else {
             return;
         };
@@ -224,6 +257,11 @@ impl TargetState {
         }
         self.removed_series.join(removed, self.max_removed);
         let removed = std::mem::take(&mut self.removed_series);
-        handover.account.close(Position { last_push: handover.delivered, unsent, removed });
+        handover.account.close(Position {
+            last_push: handover.delivered,
+            unsent,
+            removed,
+            gap: gap(),
+        });
     }
 }

@@ -35,18 +35,34 @@ impl TargetState {
                 self.reporter.report_overtaken();
                 (0..overtaken_count).for_each(|_| self.drop_first(Reason::ServerError));
             }
+            Outcome::Failed { reason: Reason::ServerError, .. }
+                if self.patience.has_tried_all(self.rival_count()) =>
+            {
+                self.detach_deltas();
+            }
             _ => {}
         }
         self.prepare_deferred();
         outcome
     }
 
+    /// The number of queued payloads that could be sent instead of the first.
+    fn rival_count(&self) -> usize {
+        // A delta that gives way is part of the next one, unless it is detached. A target that keeps
+        // only the latest payload replaces the one that fails.
+        let is_in_line = match self.target.protocol.waits() {
+            true => self.spool.first().is_some_and(|entry| self.is_inherited(entry)),
+            false => !self.target.settings.keeps_only_latest,
+        };
+        if is_in_line { self.spool.len().saturating_sub(1) } else { 0 }
+    }
+
     /// Reports `outcome`, and removes the first payload if it was delivered or dropped.
     fn apply_outcome(&mut self, outcome: Outcome) -> Outcome {
-        // A delta includes the one before it, and a target that keeps only the latest payload
-        // replaces the one that fails. Neither gains anything if a payload gives way.
-        let is_in_line = !self.target.protocol.waits() && !self.target.settings.keeps_only_latest;
-        let waiting = if is_in_line { self.spool.len().saturating_sub(1) } else { 0 };
+        // After a 429, a delta would be dropped without a trial, and its increases with it.
+        let is_throttled_delta = self.target.protocol.waits()
+            && matches!(outcome, Outcome::Failed { reason: Reason::Throttled, .. });
+        let waiting = if is_throttled_delta { 0 } else { self.rival_count() };
         let outcome = self.patience.review(outcome, waiting);
         self.reporter.report(&outcome, 1);
         match outcome {
@@ -69,7 +85,7 @@ impl TargetState {
         let Some(entry) = self.spool.pop() else { return };
         let is_invalid = reason == Reason::Invalid;
         if self.is_inherited(&entry) {
-            return self.set_aside(&entry, is_invalid);
+            return self.set_aside(&entry, is_invalid || reason == Reason::ServerError);
         }
         // The next delta would include this one. If its content is what the target refuses, every
         // later delta would be refused too.
@@ -127,7 +143,13 @@ impl TargetState {
                 self.apply_outcome(Outcome::Delivered)
             }
             Ok(Some(Verdict::Instead(_) | Verdict::Refused)) => {
-                self.apply_outcome(refusal_outcome(response))
+                // A refused delta is part of the next one. If that gets 500 too, only a trial of a
+                // later delta can tell an outage from a fault in its content.
+                let retry = retry_outcome(response);
+                let needs_trial = self.target.protocol.waits()
+                    && matches!(retry, Outcome::Failed { reason: Reason::ServerError, .. })
+                    && part.is_none_or(|part| !self.second_chance.grant(part.generation));
+                self.apply_outcome(if needs_trial { retry } else { refusal_outcome(response) })
             }
             Err(_) => {
                 // The protocol panicked, so derive the outcome from the status alone.

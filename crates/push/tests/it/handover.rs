@@ -1,9 +1,11 @@
 //! Tests that a destination of deltas receives each increase once, however often the pusher or the
 //! engine is replaced.
 
-use crate::node::OK;
+use crate::node::{OK, with_short_delays};
 use serde_json::Value;
 use std::net::UdpSocket;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, OnceLock, Weak};
 use std::time::Duration;
 use tachometer::{
     Counter, Engine, ManualClock, Pusher, Registry, StatsdEncoder, Target, Temporality,
@@ -236,6 +238,120 @@ fn a_refused_payload_of_an_earlier_pusher_is_sent_again() {
         jobs.add(1_000);
         start().stop();
         assert_eq!(increases(&server, "jobs_total"), expected, "{statuses:?}");
+    }
+}
+
+/// Starts a server that responds with 500 to the bodies for which `fails` holds. Also returns the
+/// bodies that it has accepted.
+fn failing_server(
+    fails: impl Fn(&str) -> bool + Send + Sync + 'static,
+) -> (Arc<FakeServer>, Arc<Mutex<Vec<String>>>) {
+    let cell = Arc::new(OnceLock::<Weak<FakeServer>>::new());
+    let accepted = Arc::new(Mutex::new(Vec::new()));
+    let (this, bodies) = (cell.clone(), accepted.clone());
+    let server = Arc::new(FakeServer::with_handler("127.0.0.1:0", move |number, stream| {
+        let Some(server) = this.wait().upgrade() else { return };
+        let body = server.requests()[number].body.clone();
+        if fails(&body) {
+            return send_text(stream, "HTTP/1.1 500 X\r\n\r\n");
+        }
+        bodies.lock().unwrap().push(body);
+        send_text(stream, OK);
+    }));
+    cell.set(Arc::downgrade(&server)).unwrap();
+    (server, accepted)
+}
+
+#[test]
+fn a_delta_that_breaks_the_server_gives_way() {
+    let otlp = |url| Target::otlp(url).json(true).temporality(Temporality::Delta);
+    for is_otlp in [false, true] {
+        let registry = Registry::new();
+        let (engine, jobs) = (manual_engine(&registry), registry.counter("jobs_total", "Jobs."));
+        let jobs = jobs.unwrap();
+        let (server, accepted) = failing_server(|body| body.contains("poison"));
+        let target = if is_otlp { otlp(server.url()) } else { statsd(server.url()) };
+        let pusher = Pusher::builder(&engine).target("t", with_short_delays(target));
+        let pusher = pusher.start().unwrap();
+        let scope = registry.scope([("peer", "poison")]).unwrap();
+        scope.counter("sent_total", "Sent.").unwrap().inc();
+        engine.refresh();
+        server.wait_for(1);
+        scope.unregister();
+
+        let accepted_count = || accepted.lock().unwrap().len();
+        wait_until("later deltas", || {
+            jobs.inc();
+            engine.refresh();
+            accepted_count() >= 5
+        });
+        pusher.flush();
+        let before = (accepted_count(), server.requests().len());
+        jobs.inc();
+        pusher.stop();
+        let requests = server.requests().len() - before.1;
+        assert_eq!((accepted_count() - before.0, requests), (1, 1), "OTLP: {is_otlp}");
+    }
+}
+
+#[test]
+fn deltas_that_all_get_500_arrive_once_after_the_outage() {
+    let registry = Registry::new();
+    let (engine, jobs) =
+        (manual_engine(&registry), registry.counter("jobs_total", "Jobs.").unwrap());
+    let is_down = Arc::new(AtomicBool::new(true));
+    let down = is_down.clone();
+    let (server, accepted) = failing_server(move |_| down.load(Ordering::SeqCst));
+    let target = with_short_delays(statsd(server.url())).spool(8, 1 << 20);
+    let pusher = Pusher::builder(&engine).target("t", target).start().unwrap();
+    let step = || {
+        jobs.inc();
+        engine.refresh();
+    };
+    wait_until("many attempts", || {
+        step();
+        server.requests().len() > 60
+    });
+    is_down.store(false, Ordering::SeqCst);
+    wait_until("the recovery", || pusher.status()[0].sent > 0);
+    pusher.flush();
+    step();
+    pusher.stop();
+    let received: u64 = increases_in(&accepted.lock().unwrap().concat(), "jobs_total").iter().sum();
+    assert_eq!(received, jobs.value());
+}
+
+#[test]
+fn series_that_end_while_no_pusher_runs_are_counted_once() {
+    for is_summed in [false, true] {
+        let (registry, _, server) = setup();
+        let engine = manual_engine(&registry);
+        let (mut random, mut expected) = (1_u64, 0);
+        let mut churn = || {
+            for _ in 0..6 {
+                random = random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+                let peer = ["a", "b", "c"][(random >> 33) as usize % 3];
+                let scope = registry.scope([("peer", peer)]).unwrap();
+                scope.counter("sent_total", "Sent.").unwrap().inc();
+                expected += 1;
+                if random >> 63 == 0 {
+                    scope.unregister();
+                }
+                engine.refresh();
+                engine.refresh();
+            }
+            expected
+        };
+        for round in 0..30 {
+            let target = statsd(server.url());
+            let target = if is_summed { target.drop_label("peer", ["*"]) } else { target };
+            let pusher = start(&engine, target);
+            let expected = churn();
+            assert!(pusher.stop().is_complete());
+            let received: u64 = increases(&server, "sent_total").iter().sum();
+            assert_eq!(received, expected, "summed: {is_summed}, round {round}");
+            churn();
+        }
     }
 }
 
