@@ -46,6 +46,21 @@ pub fn with_exact_counts(expression: &str) -> String {
     exact + rest
 }
 
+/// Returns PromQL for the [`EXACT_COUNT`] of `counter` in `range`, or for the estimate of `increase`
+/// if the count is unknown. An alert or a ranking must not miss a series for having many events.
+#[inline]
+pub fn count_or_estimate(counter: &str, range: &str) -> String {
+    let count = EXACT_COUNT.join(" ").replace("RANGE", range).replace("SELECTOR", counter);
+    format!("{count} or increase({counter}[{range}])")
+}
+
+/// Returns PromQL for the events of `counter` in 5 minutes, counting from zero if the series is
+/// younger than that. A counter of rare events may not exist until its first event.
+#[inline]
+pub fn events_in_5m(counter: &str) -> String {
+    format!("({counter} unless {counter} offset 5m) or {}", count_or_estimate(counter, "5m"))
+}
+
 /// Splits `name{matchers}[range])rest` into the selector, the range and the rest.
 #[inline]
 fn split_range(text: &str) -> Option<(&str, &str, &str)> {

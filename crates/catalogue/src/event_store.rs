@@ -64,7 +64,8 @@ pub use routes::RouteMetrics;
 #[doc(hidden)]
 pub use routes::stated_latency;
 
-use super::{increase_5m_query, quantile_query};
+use super::quantile_query;
+use crate::charts::{count_or_estimate, events_in_5m};
 use crate::meaning::{Meaning, Role};
 use crate::served::Judges as _;
 use routes::INGESTS;
@@ -227,7 +228,7 @@ bundle! {
             => asks("Which projection is failing?"), titled("Projection errors in 5 minutes"), shown_in(PanelUnit::Number),
                alert(Alert::when_beyond(
                        "ProjectionErrors",
-                       format!("round({})", increase_5m_query("allsource_projection_errors_total")),
+                       format!("round({})", events_in_5m("allsource_projection_errors_total")),
                        Bound::Above(0.0),
                    )
                    .component("projections")
@@ -272,7 +273,7 @@ bundle! {
             => asks("Do replays fail?"), titled("Replays failed in 5 minutes"), shown_in(PanelUnit::Number),
                alert(Alert::when_beyond(
                        "ReplaysFailed",
-                       "round(increase(allsource_replays_failed_total[5m]))",
+                       format!("round({})", count_or_estimate("allsource_replays_failed_total", "5m")),
                        Bound::Above(0.0),
                    )
                    .component("replay")

@@ -80,10 +80,3 @@ fn quantile_query(quantile: &str, histogram: &str, window: &str) -> String {
          or histogram_quantile({quantile}, rate({name}_bucket{matchers}[{window}]))"
     )
 }
-
-/// Returns PromQL for a counter's increase over 5 minutes, counting from zero if the series is
-/// younger than that. A counter of rare events may not exist until its first event, and `increase`
-/// alone would miss that event.
-fn increase_5m_query(counter: &str) -> String {
-    format!("({counter} unless {counter} offset 5m) or increase({counter}[5m])")
-}

@@ -14,7 +14,7 @@ use tachometer::config::Span;
 use tachometer::declare::{Bundle, Series};
 use tachometer::query::{Answer, Query, QueryError, Settings, Source};
 use tachometer::serve::{EndpointError, EndpointRequest, rate_window};
-use tachometer_catalogue::charts::name_after_otlp;
+use tachometer_catalogue::charts::{count_or_estimate, name_after_otlp};
 use tachometer_support::late::WINDOW_INTERVALS;
 
 use super::batches::for_each_batch;
@@ -266,7 +266,8 @@ impl Dashboard {
         let range = promql_duration(range);
         let mut totals: BTreeMap<String, f64> = BTreeMap::new();
         for name in counters {
-            let query = Query::parse(&format!("sum by ({label}) (increase({name}[{range}])) > 0"))?;
+            let count = count_or_estimate(name, &range);
+            let query = Query::parse(&format!("sum by ({label}) ({count}) > 0"))?;
             for_each_batch(&*self.source, name, |batch| {
                 if let Answer::Vector(samples) = query.instant(batch, now, &self.settings)? {
                     for sample in &samples {

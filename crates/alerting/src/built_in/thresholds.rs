@@ -7,6 +7,7 @@ use crate::rules::recipes::{Bound, Recipe, RecipeError, Span};
 use crate::rules::{Rule, RuleFile, visit};
 use crate::thresholds::{AlertConfig, ConsensusKind};
 use std::time::Duration;
+use tachometer_catalogue::charts::events_in_5m;
 use tachometer_catalogue::hotstuff2::HotStuffMetrics;
 use tachometer_catalogue::meaning::is_about_safety;
 use tachometer_catalogue::node::NodeMetrics;
@@ -284,13 +285,6 @@ fn p99(histogram: &str, labels: &str) -> String {
         "histogram_quantile(0.99, rate({histogram}{labels}[1m])) \
          or histogram_quantile(0.99, rate({histogram}_bucket{labels}[1m]))"
     )
-}
-
-/// Returns an expression for a counter's increase over 5 minutes, or for its whole value if the
-/// series is newer than that. The series of a rare event only appears when the event first occurs,
-/// so `increase` alone would miss the first occurrence.
-fn events_in_5m(counter: &str) -> String {
-    format!("({counter} unless {counter} offset 5m) or increase({counter}[5m])")
 }
 
 fn host_usage(name: &str, max: f64, resource: &str) -> Recipe {

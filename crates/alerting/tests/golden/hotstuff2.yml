@@ -90,7 +90,7 @@ groups:
       description: '{{ $value | humanizePercentage }} of the host''s disk is in use.'
       summary: 'High disk usage on the host'
   - alert: ConsensusByzantineBehavior
-    expr: 'round(sum without (kind) ((hotstuff_byzantine_behaviors_total unless hotstuff_byzantine_behaviors_total offset 5m) or increase(hotstuff_byzantine_behaviors_total[5m]))) > 0'
+    expr: 'round(sum without (kind) ((hotstuff_byzantine_behaviors_total unless hotstuff_byzantine_behaviors_total offset 5m) or ((hotstuff_byzantine_behaviors_total - (hotstuff_byzantine_behaviors_total offset 5m) * ((hotstuff_byzantine_behaviors_total offset 5m) <= bool min_over_time(hotstuff_byzantine_behaviors_total[5m])) or hotstuff_byzantine_behaviors_total + 0 <= increase(hotstuff_byzantine_behaviors_total[5m]) or hotstuff_byzantine_behaviors_total - min_over_time(hotstuff_byzantine_behaviors_total[5m])) unless resets(hotstuff_byzantine_behaviors_total[5m]) > 0 or floor(increase(hotstuff_byzantine_behaviors_total[5m]) + 0.000001) <= (count_over_time(hotstuff_byzantine_behaviors_total[5m]) + 1.2) / 2.2) or increase(hotstuff_byzantine_behaviors_total[5m]))) > 0'
     keep_firing_for: 5m
     labels:
       component: consensus
@@ -100,7 +100,7 @@ groups:
       description: 'Violations of the protocol within 5 minutes: {{ $value }}.'
       summary: 'Validator {{ $labels.validator }} is misbehaving'
   - alert: ConsensusSafetyViolation
-    expr: 'round((hotstuff_safety_violations_total unless hotstuff_safety_violations_total offset 5m) or increase(hotstuff_safety_violations_total[5m])) > 0'
+    expr: 'round((hotstuff_safety_violations_total unless hotstuff_safety_violations_total offset 5m) or ((hotstuff_safety_violations_total - (hotstuff_safety_violations_total offset 5m) * ((hotstuff_safety_violations_total offset 5m) <= bool min_over_time(hotstuff_safety_violations_total[5m])) or hotstuff_safety_violations_total + 0 <= increase(hotstuff_safety_violations_total[5m]) or hotstuff_safety_violations_total - min_over_time(hotstuff_safety_violations_total[5m])) unless resets(hotstuff_safety_violations_total[5m]) > 0 or floor(increase(hotstuff_safety_violations_total[5m]) + 0.000001) <= (count_over_time(hotstuff_safety_violations_total[5m]) + 1.2) / 2.2) or increase(hotstuff_safety_violations_total[5m])) > 0'
     keep_firing_for: 15m
     labels:
       component: consensus
@@ -110,7 +110,7 @@ groups:
       description: '{{ $value }} safety violations in the last 5 minutes.'
       summary: 'Safety was violated: {{ $labels.kind }}'
   - alert: ConsensusLivenessTimeouts
-    expr: 'max without (replica) (round((hotstuff_liveness_timeouts_total unless hotstuff_liveness_timeouts_total offset 5m) or increase(hotstuff_liveness_timeouts_total[5m])) unless (changes(hotstuff_liveness_timeouts_total[30s]) == 0 and hotstuff_stalled_seconds)) > 10'
+    expr: 'max without (replica) (round((hotstuff_liveness_timeouts_total unless hotstuff_liveness_timeouts_total offset 5m) or ((hotstuff_liveness_timeouts_total - (hotstuff_liveness_timeouts_total offset 5m) * ((hotstuff_liveness_timeouts_total offset 5m) <= bool min_over_time(hotstuff_liveness_timeouts_total[5m])) or hotstuff_liveness_timeouts_total + 0 <= increase(hotstuff_liveness_timeouts_total[5m]) or hotstuff_liveness_timeouts_total - min_over_time(hotstuff_liveness_timeouts_total[5m])) unless resets(hotstuff_liveness_timeouts_total[5m]) > 0 or floor(increase(hotstuff_liveness_timeouts_total[5m]) + 0.000001) <= (count_over_time(hotstuff_liveness_timeouts_total[5m]) + 1.2) / 2.2) or increase(hotstuff_liveness_timeouts_total[5m])) unless (changes(hotstuff_liveness_timeouts_total[30s]) == 0 and hotstuff_stalled_seconds)) > 10'
     labels:
       component: consensus
       severity: critical

@@ -90,7 +90,7 @@ groups:
       description: '{{ $value | humanizePercentage }} of the host''s disk is in use.'
       summary: 'High disk usage on the host'
   - alert: ConsensusLivenessTimeouts
-    expr: 'round((raft_elections_total{result="lost"} unless raft_elections_total{result="lost"} offset 5m) or increase(raft_elections_total{result="lost"}[5m])) > 10'
+    expr: 'round((raft_elections_total{result="lost"} unless raft_elections_total{result="lost"} offset 5m) or ((raft_elections_total{result="lost"} - (raft_elections_total{result="lost"} offset 5m) * ((raft_elections_total{result="lost"} offset 5m) <= bool min_over_time(raft_elections_total{result="lost"}[5m])) or raft_elections_total{result="lost"} + 0 <= increase(raft_elections_total{result="lost"}[5m]) or raft_elections_total{result="lost"} - min_over_time(raft_elections_total{result="lost"}[5m])) unless resets(raft_elections_total{result="lost"}[5m]) > 0 or floor(increase(raft_elections_total{result="lost"}[5m]) + 0.000001) <= (count_over_time(raft_elections_total{result="lost"}[5m]) + 1.2) / 2.2) or increase(raft_elections_total{result="lost"}[5m])) > 10'
     labels:
       component: consensus
       severity: critical

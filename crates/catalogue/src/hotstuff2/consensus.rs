@@ -2,7 +2,8 @@
 
 use super::labels::{ByzantineBehavior, SafetyViolation, ViewChange, VotePhase};
 use super::{ParticipationMetrics, limit_by, silence};
-use crate::{increase_5m_query, quantile_query};
+use crate::charts::events_in_5m;
+use crate::quantile_query;
 use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
 use tachometer_engine::{
@@ -153,7 +154,7 @@ bundle! {
                headline(), shown_in(PanelUnit::Number),
                alert(Alert::when_beyond(
                        "HotStuffSafetyViolation",
-                       format!("round({})", increase_5m_query("hotstuff_safety_violations_total")),
+                       format!("round({})", events_in_5m("hotstuff_safety_violations_total")),
                        Bound::Above(0.0),
                    )
                    .keep_firing(Duration::from_secs(900))
@@ -168,7 +169,7 @@ bundle! {
             => asks("Which validators are misbehaving?"), titled("Byzantine behaviours in 5 minutes"), shown_in(PanelUnit::Number),
                alert(Alert::when_beyond(
                        "HotStuffByzantineBehavior",
-                       format!("round(sum without (kind) ({}))", increase_5m_query("hotstuff_byzantine_behaviors_total")),
+                       format!("round(sum without (kind) ({}))", events_in_5m("hotstuff_byzantine_behaviors_total")),
                        Bound::Above(0.0),
                    )
                    .keep_firing(Duration::from_secs(300))

@@ -33,7 +33,7 @@ pub(super) fn timeouts() -> String {
     let all = "hotstuff_liveness_timeouts_total";
     format!(
         "round({}) unless (changes({all}[30s]) == 0 and {JUDGES_VIEWS})",
-        crate::increase_5m_query(all)
+        crate::charts::events_in_5m(all)
     )
 }
 

@@ -1,7 +1,7 @@
 //! Storage metrics: size, operations, latency and caching.
 
 use super::labels::{CacheResult, KeyType, Outcome, StorageOperation};
-use crate::increase_5m_query;
+use crate::charts::events_in_5m;
 use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
 use tachometer_engine::{Buckets, Counter, EnumFamily, Gauge, Histogram, Unit, bundle};
@@ -37,7 +37,7 @@ bundle! {
             => asks("Does storage fail?"), titled("Storage errors in 5 minutes"), shown_in(PanelUnit::Number),
                alert(Alert::when_beyond(
                        "HotStuffStorageErrors",
-                       format!("round({})", increase_5m_query("hotstuff_storage_errors_total")),
+                       format!("round({})", events_in_5m("hotstuff_storage_errors_total")),
                        Bound::Above(0.0),
                    )
                    .severity(Severity::Critical)

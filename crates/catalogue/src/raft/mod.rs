@@ -517,11 +517,8 @@ bundle! {
             => asks("How slow are the slowest commits of each node?"), titled("Commit latency p99");
         "Elections":
         /// Leader changes in the last 5 minutes.
-        // `RaftLeaderFlapping` must also fire if the changes are too many to count across a reset.
-        "raft:leader_changes:increase5m" = format!(
-            "{} or increase(raft_leader_changes_total[5m])",
-            crate::charts::with_exact_counts("increase(raft_leader_changes_total[5m])")
-        )
+        "raft:leader_changes:increase5m" =
+            crate::charts::count_or_estimate("raft_leader_changes_total", "5m")
             => asks("How often has the leader changed recently?"), titled("Leader changes in 5 minutes"),
                plots("round(raft:leader_changes:increase5m)", "");
         "RPC":

@@ -15,6 +15,7 @@ const SECOND: Duration = Duration::from_secs(1);
 fn answer(
     handler: fn(&Dashboard, &EndpointRequest<'_>) -> JsonResult,
     parameters: &str,
+    max_samples: u64,
 ) -> (f64, Value) {
     let registry = Registry::new();
     let stores = ["a", "b", "c"].map(|name| {
@@ -36,7 +37,7 @@ fn answer(
     }
 
     // The types have 24,000 samples.
-    let settings = Settings { max_samples: 5_000, clock: Arc::new(clock), ..Settings::default() };
+    let settings = Settings { max_samples, clock: Arc::new(clock), ..Settings::default() };
     let dashboard =
         Dashboard { settings, ..Dashboard::new(Arc::new(history), "allsource_", SECOND) };
     let builder = Listener::builder().endpoint("/route", move |request| {
@@ -55,7 +56,8 @@ fn number(value: &Value) -> f64 {
 
 #[test]
 fn entities_are_ranked_over_all_batches() {
-    let (_, top) = answer(Dashboard::top_entities, "limit=2");
+    // An exact count reads each sample at least four times.
+    let (_, top) = answer(Dashboard::top_entities, "limit=2", 50_000);
     assert_eq!(top["entities"][0]["entity"], "type40", "{top}");
     assert_eq!(top["entities"][1]["entity"], "type39", "{top}");
     let rate = number(&top["entities"][0]["events_per_second"]);
@@ -67,7 +69,7 @@ fn entities_are_ranked_over_all_batches() {
 
 #[test]
 fn a_time_series_is_the_sum_of_all_batches() {
-    let (start, series) = answer(Dashboard::timeseries, "metric=events_ingested_by_type");
+    let (start, series) = answer(Dashboard::timeseries, "metric=events_ingested_by_type", 5_000);
     let points = series["points"].as_array().unwrap();
     let middle = points.iter().find(|point| number(&point["time"]) > start + 100.0).unwrap();
     assert!((number(&middle["value"]) - 3.0 * 820.0).abs() < 0.01, "{series}");
@@ -98,6 +100,22 @@ fn counters_that_otlp_has_renamed_are_read() {
     let (top, series) = (answer(Dashboard::top_entities), answer(Dashboard::timeseries));
     assert_eq!(number(&top["entities"][0]["events"]).round(), 240.0, "{top}");
     assert_eq!(number(&series["points"][30]["value"]).round(), 4.0, "{series}");
+}
+
+#[test]
+fn the_events_of_entities_are_not_extrapolated() {
+    let now = now_ms();
+    let mut source = MemorySource::default();
+    for (entity, values) in [("order", [7, 7, 8, 9, 10]), ("refund", [7, 7, 7, 8, 8])] {
+        let samples =
+            (0..).zip(values).map(|(n, value)| (now - 130_000 + n * 30_000, value.into()));
+        let labels = [("__name__", "allsource_events_ingested_by_type"), ("event_type", entity)];
+        source = source.with(&labels, &Vec::from_iter(samples));
+    }
+    let dashboard = Dashboard::new(Arc::new(source), "allsource_", SECOND);
+    let names = ["allsource_events_ingested_by_type".to_owned()];
+    let totals = dashboard.increases(&names, "event_type", 120 * SECOND, now).unwrap();
+    assert_eq!(Vec::from_iter(totals.into_values()), [3.0, 1.0]);
 }
 
 #[test]

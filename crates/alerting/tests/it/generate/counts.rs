@@ -59,6 +59,31 @@ fn elections_are_not_extrapolated() {
 }
 
 #[test]
+fn alerts_on_rare_events_report_their_true_number() {
+    let alerts = [
+        ("HotStuffLivenessTimeouts", "hotstuff_liveness_timeouts_total"),
+        ("HotStuffSafetyViolation", "hotstuff_safety_violations_total"),
+        ("HotStuffByzantineBehavior", "hotstuff_byzantine_behaviors_total"),
+        ("HotStuffStorageErrors", "hotstuff_storage_errors_total"),
+        ("ProjectionErrors", "allsource_projection_errors_total"),
+        ("ReplaysFailed", "allsource_replays_failed_total"),
+    ];
+    let bundles = tachometer::catalogue::declarations();
+    for (name, counter) in alerts {
+        let series = bundles.iter().flat_map(|bundle| bundle.series());
+        let alert = series.flat_map(|series| series.alerts()).find(|alert| alert.name == name);
+        let expression = alert.unwrap().expression();
+        // `increase` misses events before the first sample of the window, and adds to the others.
+        for values in [[7, 7, 7, 7, 7, 27], [7, 27, 27, 27, 27, 27]] {
+            let times = (NOW_MS - 310_000..).step_by(60_000);
+            let samples = Vec::from_iter(times.zip(values.map(f64::from)));
+            let source = MemorySource::default().with(&[("__name__", counter)], &samples);
+            assert_eq!(total(expression, &source, NOW_MS), Some(20.0), "{name}: {values:?}");
+        }
+    }
+}
+
+#[test]
 #[ignore = "needs Prometheus"]
 fn prometheus_does_not_extrapolate_elections() {
     let prometheus = Prometheus::with_arguments(None, &["--web.enable-remote-write-receiver"]);
