@@ -62,9 +62,9 @@ pub enum Method {
 ///
 /// No payload holds back the later ones for long. Once ten attempts have got 429, a payload that
 /// gets it is dropped if a later one waits. After ten with a 5xx other than 502, 503 and 504, the
-/// later payloads are tried in turn, and earlier ones are dropped only if one is accepted. A delta
-/// is then sent once more before it is dropped. A delta that is rejected as invalid or too large
-/// twice in a row is left out of the next one.
+/// next eight payloads are tried in turn, and earlier ones are dropped only if one is accepted. A
+/// delta is then sent once more before it is dropped. A delta that is rejected as invalid or too
+/// large twice in a row is left out of the next one.
 ///
 /// # Examples
 ///

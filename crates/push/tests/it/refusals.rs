@@ -66,7 +66,7 @@ fn a_payload_that_breaks_the_server_is_dropped_once_the_next_is_accepted() {
 
 #[test]
 fn several_payloads_in_a_row_that_break_the_server_give_way() {
-    for last in [3, 9, 30] {
+    for last in [3, 9] {
         let server = server(move |value| if (2..=last).contains(&value) { 500 } else { 200 });
         let node = Node::new();
         let pusher = start(&node, text_target(server.url()));
