@@ -5,6 +5,7 @@ use crate::Opts;
 use crate::core::{Collector, Desc, Describer};
 use crate::proto::{Metric, MetricFamily, MetricType};
 use std::fs;
+use tachometer_engine::resources::stat_field;
 
 pub use libc::pid_t;
 
@@ -47,12 +48,7 @@ impl ProcessCollector {
     fn read(&self) -> [Option<f64>; METRICS.len()] {
         let path = |file| format!("/proc/{}/{file}", self.pid);
         let stat = fs::read(path("stat")).unwrap_or_default();
-        let stat = String::from_utf8_lossy(&stat);
-        // The second field is the program's name in parentheses, which can contain anything.
-        // So split at the last `)`, and count fields from there.
-        let rest = stat.rsplit_once(')').unwrap_or_default().1;
-        // Fields are numbered as in proc_pid_stat(5), and `rest` starts at field 3.
-        let field = |number: usize| rest.split_whitespace().nth(number - 3)?.parse::<u64>().ok();
+        let field = |number| stat_field::<u64>(&stat, number);
         // SAFETY: `sysconf` has no preconditions.
         let setting = |name| unsafe { libc::sysconf(name) }.max(1) as u64;
         let ticks_per_second = setting(libc::_SC_CLK_TCK);

@@ -56,7 +56,7 @@ use tachometer_engine::adapter::{
 };
 use tachometer_engine::declare::Bundle;
 use tachometer_engine::diagnostics::{Level, log_message};
-use tachometer_engine::resources::{Cgroup, Throttling};
+use tachometer_engine::resources::{Cgroup, Throttling, stat_field};
 use tachometer_engine::runtime::is_periodic_snapshot;
 use tachometer_engine::{Counter, Error, Gauge, Kind, Registry, Unit, WeakRegistry};
 use tachometer_support::sync::ForkLock;
@@ -491,14 +491,10 @@ struct Stat {
 }
 
 impl Stat {
-    /// Parses `PID (NAME) FIELDS`. The name may contain spaces and parentheses.
     fn parse(text: &str) -> Option<Stat> {
-        let (pid, rest) = text.trim().split_once(" (")?;
-        let fields = Vec::from_iter(rest.rsplit_once(") ")?.1.split(' '));
-        // The manual numbers the fields from 1, so the first one after the name is 3.
-        let field = |number: usize| fields.get(number - 3)?.parse().ok();
+        let field = |number| stat_field(text.as_bytes(), number);
         Some(Stat {
-            pid: pid.parse().ok()?,
+            pid: field(1)?,
             minflt: field(10)?,
             majflt: field(12)?,
             utime: field(14)?,

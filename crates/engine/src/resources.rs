@@ -11,3 +11,4 @@ pub use crate::budget::memory::{
     Cache, Claim, MemoryPart, MemoryUsage, Reservation, register_cache,
 };
 pub use crate::process::ShardUse;
+pub use tachometer_kernel::stat_field;

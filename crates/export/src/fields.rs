@@ -3,6 +3,8 @@
 //! There is no schema: callers select fields by number and skip unknown ones, as the format
 //! requires.
 
+use tachometer_support::varint;
+
 /// An iterator over the fields of a message. It stops at the first malformed field, which
 /// [`Fields::end`] reports.
 #[derive(Clone, Debug)]
@@ -91,7 +93,7 @@ impl<'a> Value<'a> {
         }
         let mut packed = self.bytes()?;
         while !packed.is_empty() {
-            out.push(from_zigzag(varint(&mut packed)?));
+            out.push(from_zigzag(varint::take(&mut packed)?));
         }
         Ok(())
     }
@@ -134,10 +136,10 @@ impl<'a> Fields<'a> {
 
     fn read_field(&mut self) -> Result<Field<'a>, String> {
         let field_start = self.rest;
-        let tag = varint(&mut self.rest)?;
+        let tag = varint::take(&mut self.rest)?;
         // The low three bits of a tag are the wire type, and the higher bits are the field number.
         let value = match tag & 7 {
-            0 => Value::Varint(varint(&mut self.rest)?),
+            0 => Value::Varint(varint::take(&mut self.rest)?),
             1 => {
                 let mut bytes = [0; 8];
                 bytes.copy_from_slice(consume(&mut self.rest, 8)?);
@@ -164,33 +166,9 @@ impl<'a> Iterator for Fields<'a> {
     }
 }
 
-/// Consumes a varint from the start of `bytes`.
-pub fn varint(bytes: &mut &[u8]) -> Result<u64, String> {
-    let mut value = 0u64;
-    // Each byte holds seven bits, so a `u64` takes at most ten bytes.
-    for (index, &byte) in bytes.iter().enumerate().take(10) {
-        let bits = u64::from(byte & 0x7F);
-        // The tenth byte can hold only one bit.
-        if index == 9 && bits > 1 {
-            break;
-        }
-        value |= bits << (7 * index);
-        if byte < 0x80 {
-            *bytes = &bytes[index + 1..];
-            return Ok(value);
-        }
-    }
-    let reason = if bytes.len() < 10 {
-        "the data ends in the middle of a number"
-    } else {
-        "a number exceeds 64 bits"
-    };
-    Err(reason.to_owned())
-}
-
 /// Consumes a length-prefixed payload from the start of `bytes`.
 pub fn delimited<'a>(bytes: &mut &'a [u8]) -> Result<&'a [u8], String> {
-    let len = varint(bytes)?;
+    let len = varint::take(bytes)?;
     consume(bytes, len)
 }
 

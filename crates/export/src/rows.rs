@@ -52,7 +52,7 @@ impl<'a> SeriesName<'a> {
     #[inline]
     fn hash(self) -> String {
         let labels = self.labels.iter().flat_map(|(name, value)| [name.as_str(), value.as_str()]);
-        tachometer_support::input::text::fingerprint(std::iter::once(self.name).chain(labels))
+        tachometer_support::fnv::fingerprint(std::iter::once(self.name).chain(labels))
     }
 
     /// Returns the labels to render, including the [`COLLISION`] label if there is one.

@@ -4,6 +4,8 @@
 //! A nested message is length-prefixed. One byte is reserved for the length, and the message is
 //! moved if the length needs more. Most messages are shorter than 128 bytes and are never moved.
 
+use tachometer_support::varint;
+
 // The protobuf wire types.
 const VARINT: u32 = 0;
 pub(crate) const I64: u32 = 1;
@@ -16,13 +18,8 @@ pub trait Wire {
 
     /// Appends a variable-length integer.
     #[inline]
-    fn varint(&mut self, mut value: u64) {
-        let out = self.buffer();
-        while value >= 0x80 {
-            out.push(value as u8 | 0x80);
-            value >>= 7;
-        }
-        out.push(value as u8);
+    fn varint(&mut self, value: u64) {
+        varint::put(self.buffer(), value);
     }
 
     /// Writes an integer field, unless it is zero (as in proto3).
@@ -104,7 +101,7 @@ pub trait Wire {
     fn delimited_with_hint(&mut self, len_hint: usize, write: impl FnOnce(&mut Vec<u8>)) -> usize {
         let out = self.buffer();
         let offset = out.len();
-        let reserved_len = varint_len(len_hint as u64);
+        let reserved_len = varint::len(len_hint as u64);
         match reserved_len {
             1 => out.push(0),
             reserved_len => out.extend_from_slice(&[0; 10][..reserved_len]),
@@ -131,13 +128,6 @@ impl Wire for Vec<u8> {
 #[inline]
 pub(crate) fn zigzag(value: i64) -> u64 {
     (value << 1 ^ value >> 63) as u64
-}
-
-/// Returns the encoded length of a varint.
-#[inline]
-pub(crate) const fn varint_len(value: u64) -> usize {
-    // Divides the bit length by seven and rounds up, using a multiplication and a shift.
-    ((63 - (value | 1).leading_zeros()) as usize * 9 + 73) / 64
 }
 
 /// Appends varints. Most take one or two bytes, in no predictable pattern, so the loop does not
@@ -172,7 +162,7 @@ pub(crate) fn write_varints(out: &mut Vec<u8>, values: &[u64]) {
 /// different size, this moves the payload that follows.
 #[inline(never)]
 fn put_length(buffer: &mut Vec<u8>, offset: usize, reserved_len: usize, len: usize) {
-    let needed_len = varint_len(len as u64);
+    let needed_len = varint::len(len as u64);
     if needed_len != reserved_len {
         let end = buffer.len();
         buffer.resize(end + needed_len, 0);
@@ -345,7 +335,7 @@ mod tests {
             for &value in &values {
                 let from = single.len();
                 single.varint(value);
-                assert_eq!(varint_len(value), single.len() - from, "{value}");
+                assert_eq!(varint::len(value), single.len() - from, "{value}");
             }
             write_varints(&mut many, &values);
             assert_eq!(single, many);

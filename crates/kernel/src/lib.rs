@@ -153,6 +153,7 @@ pub use domain::{Usage, count, has_recorded, shard_count, statistic};
 use model::sizes;
 pub use platform::clock::{monotonic, process_time, thread_time, uptime};
 pub use platform::ending;
+pub use platform::proc_stat::stat_field;
 pub use platform::thread::{HAS_THREADS, keep_plugin_loaded};
 pub use platform::time;
 pub use retired::{retire, retire_with_keeper};

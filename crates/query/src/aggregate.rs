@@ -16,6 +16,7 @@ use super::number::number_text;
 use super::value::{Members, Point, Sample, StepSeries, group_series};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
+use tachometer_support::fnv;
 
 /// Evaluates an aggregation, such as `sum by (job) (up)`.
 pub(crate) fn eval(evaluator: &mut Evaluator<'_>, expr: &Aggregate) -> Result<Vec<StepSeries>> {
@@ -347,12 +348,8 @@ fn limit_ratio(
 /// Hashes labels to a number from 0 to 1. The result is the same in every process.
 fn hash_fraction(labels: &Labels) -> f64 {
     // The hash is FNV-1a followed by the SplitMix64 finalizer, because FNV-1a alone maps similar
-    // labels to nearby values. The byte 0xff, which never occurs in UTF-8, ends each string.
-    let texts = labels.iter().flat_map(|(name, value)| [name, value]);
-    let bytes = texts.flat_map(|text| text.bytes().chain([0xff]));
-    let mut hash = bytes.fold(0xcbf2_9ce4_8422_2325u64, |hash, byte| {
-        (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)
-    });
+    // labels to nearby values.
+    let mut hash = fnv::hash_texts(labels.iter().flat_map(|(name, value)| [name, value]));
     hash = (hash ^ (hash >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     hash = (hash ^ (hash >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
     // Keep the top 53 bits, which an `f64` represents exactly.

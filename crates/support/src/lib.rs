@@ -5,6 +5,7 @@
 
 pub mod changes;
 pub mod defaults;
+pub mod fnv;
 pub mod input;
 pub mod late;
 pub mod own_requests;
@@ -12,4 +13,5 @@ pub mod sort;
 pub mod sorted_map;
 pub mod sync;
 pub mod uninherited;
+pub mod varint;
 pub mod worker;

@@ -41,9 +41,7 @@ impl Random {
     /// assert_ne!(first, Random::stream(42, "faults", 0).next_u64());
     /// ```
     pub fn stream(seed: u64, purpose: &str, number: u64) -> Random {
-        // Hash `purpose` with 64-bit FNV-1a. Changing the hash would change every stream.
-        let fold = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01B3);
-        let purpose_hash = purpose.bytes().fold(0xCBF2_9CE4_8422_2325, fold);
+        let purpose_hash = tachometer_support::fnv::hash(purpose.as_bytes());
         let mixed = [seed, purpose_hash, number].into_iter().fold(0, |mut state: u64, part| {
             state ^= part;
             split_mix(&mut state)

@@ -1,6 +1,7 @@
 //! File names and Grafana uids, derived from titles.
 
 use std::collections::HashSet;
+use tachometer_support::fnv;
 
 const UID_PREFIX: &str = "tachometer-";
 /// The longest uid that Grafana accepts.
@@ -61,9 +62,6 @@ impl Name {
     /// Returns the FNV-1a hash of the title and the attempt. Links to dashboards contain the
     /// result, so it must be the same in every release.
     fn hash(&self) -> u64 {
-        let bytes = self.title.bytes().chain((self.attempt as u64).to_le_bytes());
-        bytes.fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
-            (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)
-        })
+        fnv::extend(fnv::hash(self.title.as_bytes()), &(self.attempt as u64).to_le_bytes())
     }
 }

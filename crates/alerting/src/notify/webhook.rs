@@ -15,7 +15,8 @@ use tachometer_net::delivery::Outcome;
 use tachometer_net::settings::Settings;
 use tachometer_query::Labels;
 use tachometer_query::calendar::rfc3339_millis;
-use tachometer_support::input::text::{fingerprint, truncate};
+use tachometer_support::fnv::fingerprint;
+use tachometer_support::input::text::truncate;
 use tachometer_support::sorted_map::SortedMap;
 
 /// A handler that POSTs JSON in version 4 of Alertmanager's webhook format, so existing receivers

@@ -63,12 +63,7 @@ impl Text {
 
     /// Returns the 64-bit FNV-1a hash.
     pub(super) const fn hash(&self) -> u64 {
-        let (mut hash, mut index) = (0xCBF2_9CE4_8422_2325_u64, 0);
-        while index < self.len {
-            hash = (hash ^ self.bytes[index] as u64).wrapping_mul(0x0100_0000_01B3);
-            index += 1;
-        }
-        hash
+        tachometer_support::fnv::hash(self.bytes.split_at(self.len).0)
     }
 }
 

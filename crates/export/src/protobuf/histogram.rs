@@ -4,9 +4,10 @@ use super::{family, metric, write_timestamp};
 use crate::exemplars::{SPAN_ID, TRACE_ID, hex_ids, latest_in_bucket};
 use crate::native::{FieldNumbers, NativeWriter};
 use crate::number::{exported_value, normalize_nan};
-use crate::wire::{PaddedBuffer, Wire, varint_as_word, varint_len};
+use crate::wire::{PaddedBuffer, Wire, varint_as_word};
 use tachometer_engine::columns::{FamilyLayout, HistogramExt as _, SnapshotExt as _};
 use tachometer_engine::{Exemplar, Kind, Snapshot, Unit};
+use tachometer_support::varint;
 
 // Fields of `Histogram`, except those of native histograms.
 const COUNT: u32 = 1;
@@ -117,7 +118,7 @@ fn write_bucket(out: &mut PaddedBuffer, bound: f64, count: u64) {
 #[cold]
 #[inline]
 fn write_large_bucket(out: &mut PaddedBuffer, bound: f64, count: u64) {
-    out.put(&[BUCKET_TAG, (1 + varint_len(count) + DOUBLE_LEN) as u8, COUNT_TAG], 3);
+    out.put(&[BUCKET_TAG, (1 + varint::len(count) + DOUBLE_LEN) as u8, COUNT_TAG], 3);
     out.varint(count);
     out.put(&[BOUND_TAG], 1);
     out.put(&bound.to_le_bytes(), 8);

@@ -7,10 +7,11 @@
 
 use super::plan::metric_type::{HISTOGRAM, SUMMARY};
 use super::request::write_v1_metadata;
-use crate::fields::{Field, Fields, varint};
+use crate::fields::{Field, Fields};
 use crate::limits::MAX_REMOTE_WRITE_BYTES;
 use crate::wire::Wire as _;
 use std::collections::HashSet;
+use tachometer_support::varint;
 
 /// Converts a compressed 2.0 body to a compressed 1.0 body. Returns `None` if `body` is not a valid
 /// 2.0 request.
@@ -119,8 +120,8 @@ impl<'a> Converter<'a> {
         mut on_label: impl FnMut(&'a [u8], &'a [u8]),
     ) -> Option<()> {
         while !label_refs.is_empty() {
-            let name = self.symbol(varint(&mut label_refs).ok()?)?;
-            let value = self.symbol(varint(&mut label_refs).ok()?)?;
+            let name = self.symbol(varint::take(&mut label_refs).ok()?)?;
+            let value = self.symbol(varint::take(&mut label_refs).ok()?)?;
             on_label(name, value);
             out.pair(1, name, value);
         }

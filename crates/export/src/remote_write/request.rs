@@ -9,11 +9,12 @@ use crate::cache::HistogramCache;
 use crate::exemplars::{SPAN_ID, TRACE_ID, hex_ids};
 use crate::native::{FieldNumbers, NativeWriter};
 use crate::number::{exported_value, normalize_nan};
-use crate::wire::{PaddedBuffer, Wire, varint_len};
+use crate::wire::{PaddedBuffer, Wire};
 use std::iter;
 use std::ops::Range;
 use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::{Kind, Snapshot, Unit};
+use tachometer_support::varint;
 
 /// The staleness marker: a special NaN that ends a series.
 const STALE: f64 = f64::from_bits(0x7ff0_0000_0000_0002);
@@ -242,7 +243,7 @@ impl Request {
                     labels.varint(symbols.index_of(plan, symbol));
                 }
                 let labels = labels.as_slice();
-                let tag_and_length = 1 + varint_len(labels.len() as u64);
+                let tag_and_length = 1 + varint::len(labels.len() as u64);
                 body.length(v2::TIMESERIES, tag_and_length + labels.len() + suffix.len());
                 body.length(v2::LABELS, labels.len());
                 body.extend_from_slice(labels);

@@ -364,7 +364,7 @@ fn scaled_distance(number: i64, median: i64, divisor: u64) -> u64 {
 }
 
 fn varint_bits(value: u64) -> usize {
-    8 * (64 - (value | 1).leading_zeros() as usize).div_ceil(7)
+    8 * tachometer_support::varint::len(value)
 }
 
 /// Extends the range `(min, max)` to include `number`.

@@ -9,6 +9,7 @@
 
 use std::ops::Range;
 use tachometer_engine::columns::BucketDelta;
+use tachometer_support::varint;
 
 /// The number of bits for an inline count in a row. It is small because a row adds few values to
 /// each bucket.
@@ -40,7 +41,7 @@ pub(crate) fn push(out: &mut Vec<u8>, distance: u32, delta: &BucketDelta) {
 pub(crate) fn push_small(out: &mut Vec<u8>, distance: u32, delta: &SmallDelta<'_>) {
     const MAX_INLINE: u8 = (1 << ROW_COUNT_BITS) - 1;
     push_with(out, distance, |out| {
-        varint(out, delta.sum.into());
+        varint::put(out, delta.sum);
         put_bucket::<ROW_COUNT_BITS>(out, delta.first_bucket, delta.first_count);
         let mut used = out.len();
         // A bucket takes at most three bytes: two for the gap and inline count, and one for the
@@ -65,7 +66,7 @@ pub(crate) fn push_small(out: &mut Vec<u8>, distance: u32, delta: &SmallDelta<'_
 /// Appends a row, calling `write` to encode its sum and buckets.
 #[inline]
 fn push_with(out: &mut Vec<u8>, distance: u32, write: impl FnOnce(&mut Vec<u8>)) {
-    varint(out, distance.into());
+    varint::put(out, distance.into());
     let start = out.len();
     // A placeholder for the length, which is known only after the row is written.
     out.push(0);
@@ -179,7 +180,7 @@ fn take_row<'a>(bytes: &mut &'a [u8]) -> (u32, &'a [u8]) {
 /// previous bucket, and its lower `BITS` bits hold the count minus one. If the lower bits are all
 /// ones, a second varint holds the rest of the count.
 fn put<const BITS: u32>(out: &mut Vec<u8>, delta: &BucketDelta) {
-    varint(out, delta.sum);
+    varint::put_wide(out, delta.sum);
     let mut next_bucket = 0;
     let max_inline = (1 << BITS) - 1;
     let mut rest = delta.buckets.as_slice();
@@ -218,9 +219,9 @@ fn put<const BITS: u32>(out: &mut Vec<u8>, delta: &BucketDelta) {
 fn put_bucket<const BITS: u32>(out: &mut Vec<u8>, gap: u32, count: u64) {
     let count_minus_one = count - 1;
     let max_inline = (1 << BITS) - 1;
-    varint(out, (u64::from(gap) << BITS | count_minus_one.min(max_inline)).into());
+    varint::put(out, u64::from(gap) << BITS | count_minus_one.min(max_inline));
     if count_minus_one >= max_inline {
-        varint(out, (count_minus_one - max_inline).into());
+        varint::put(out, count_minus_one - max_inline);
     }
 }
 
@@ -255,16 +256,6 @@ fn take_delta(mut bytes: &[u8], bits: u32, delta: &mut BucketDelta) {
     }
 }
 
-/// Writes a varint: seven bits per byte, lowest first.
-#[inline]
-pub(crate) fn varint(out: &mut Vec<u8>, mut value: u128) {
-    while value >= 0x80 {
-        out.push(value as u8 | 0x80);
-        value >>= 7;
-    }
-    out.push(value as u8);
-}
-
 /// Reads a varint that usually has one or two bytes, without branching between those cases.
 #[inline]
 fn take_short_varint(bytes: &mut &[u8]) -> u64 {
@@ -278,16 +269,7 @@ fn take_short_varint(bytes: &mut &[u8]) -> u64 {
     }
 }
 
-/// Reads what [`varint`] wrote. Stops early at the end of `bytes`.
+/// Reads a varint of up to 128 bits. An invalid one is read as 0.
 pub(crate) fn take_varint(bytes: &mut &[u8]) -> u128 {
-    let mut value = 0;
-    for shift in (0..128).step_by(7) {
-        let Some((&byte, rest)) = bytes.split_first() else { break };
-        *bytes = rest;
-        value |= u128::from(byte & 0x7f) << shift;
-        if byte < 0x80 {
-            break;
-        }
-    }
-    value
+    varint::take_wide(bytes).unwrap_or(0)
 }

@@ -2,31 +2,23 @@
 //! with a reason.
 
 use crate::encoding::bits::{unzigzag, zigzag};
-use crate::encoding::plain::{SmallDelta, varint};
+use crate::encoding::plain::SmallDelta;
 use tachometer_engine::columns::BucketDelta;
 use tachometer_engine::naming::Labels;
-
-/// Writes a varint: seven bits per byte, lowest first.
-pub(super) fn put_varint(out: &mut Vec<u8>, mut value: u64) {
-    while value >= 0x80 {
-        out.push(value as u8 | 0x80);
-        value >>= 7;
-    }
-    out.push(value as u8);
-}
+use tachometer_support::varint;
 
 /// Writes a zigzag varint, so that small values of either sign take few bytes.
 pub(super) fn put_signed(out: &mut Vec<u8>, value: i64) {
-    put_varint(out, zigzag(value));
+    varint::put(out, zigzag(value));
 }
 
 pub(super) fn put_text(out: &mut Vec<u8>, text: &str) {
-    put_varint(out, text.len() as u64);
+    varint::put(out, text.len() as u64);
     out.extend_from_slice(text.as_bytes());
 }
 
 pub(super) fn put_labels(out: &mut Vec<u8>, labels: &Labels) {
-    put_varint(out, labels.len() as u64);
+    varint::put(out, labels.len() as u64);
     for (name, value) in labels {
         put_text(out, name);
         put_text(out, value);
@@ -49,14 +41,14 @@ pub(super) fn put_float(out: &mut Vec<u8>, bits: u64, previous: u64) {
 /// Writes a histogram's delta: the number of buckets, then each bucket, then the sum. A bucket is
 /// written as the number of buckets skipped since the previous one, followed by its count.
 pub(super) fn put_delta(out: &mut Vec<u8>, delta: &BucketDelta) {
-    put_varint(out, delta.buckets.len() as u64);
+    varint::put(out, delta.buckets.len() as u64);
     let mut next_bucket = 0;
     for &(bucket_index, count) in &delta.buckets {
-        put_varint(out, u64::from(bucket_index - next_bucket));
-        put_varint(out, count);
+        varint::put(out, u64::from(bucket_index - next_bucket));
+        varint::put(out, count);
         next_bucket = bucket_index + 1;
     }
-    varint(out, delta.sum);
+    varint::put_wide(out, delta.sum);
 }
 
 /// The unread remainder of a row.
@@ -80,47 +72,10 @@ impl<'a> Input<'a> {
         Ok(taken)
     }
 
-    /// Reads a varint of up to `bits` bits.
-    #[cold]
-    fn long_varint(&mut self, bits: u32) -> Result<u128, &'static str> {
-        let mut value = 0u128;
-        for shift in (0..bits).step_by(7) {
-            let byte = self.byte()?;
-            let part = u128::from(byte & 0x7f);
-            if bits - shift < 7 && part >> (bits - shift) != 0 {
-                break;
-            }
-            value |= part << shift;
-            if byte < 0x80 {
-                return Ok(value);
-            }
-        }
-        Err("a number is too large")
-    }
-
-    /// Reads a varint of up to 63 bits. Returns `None` and reads nothing if the varint is longer or
-    /// incomplete.
-    #[inline(always)]
-    fn short_varint(&mut self) -> Option<u64> {
-        if let [byte @ 0..0x80, rest @ ..] = self.0 {
-            self.0 = rest;
-            return Some(u64::from(*byte));
-        }
-        let mut value = 0;
-        for (index, &byte) in self.0.iter().take(9).enumerate() {
-            value |= u64::from(byte & 0x7f) << (7 * index);
-            if byte < 0x80 {
-                self.0 = &self.0[index + 1..];
-                return Some(value);
-            }
-        }
-        None
-    }
-
-    /// Reads what [`put_varint`] wrote.
+    /// Reads what [`varint::put`] wrote.
     #[inline(always)]
     pub(super) fn varint(&mut self) -> Result<u64, &'static str> {
-        self.short_varint().map_or_else(|| self.long_varint(64).map(|value| value as u64), Ok)
+        varint::take(&mut self.0)
     }
 
     /// Reads what [`put_signed`] wrote.
@@ -165,15 +120,16 @@ impl<'a> Input<'a> {
     #[inline(always)]
     pub(super) fn small_delta(&mut self) -> Option<SmallDelta<'a>> {
         let mut input = Input(self.0);
-        let other_buckets = u32::try_from(input.short_varint()?).ok()?.checked_sub(1)?;
-        let first_bucket = u32::try_from(input.short_varint()?).ok()?;
-        let first_count = input.short_varint()?;
+        let other_buckets =
+            u32::try_from(varint::take_short(&mut input.0)?).ok()?.checked_sub(1)?;
+        let first_bucket = u32::try_from(varint::take_short(&mut input.0)?).ok()?;
+        let first_count = varint::take_short(&mut input.0)?;
         let rest = input.take((other_buckets as usize).checked_mul(2)?).ok()?;
         // `is_ascii` checks that every remaining gap and count is a one-byte varint.
         if first_count == 0 || !rest.is_ascii() {
             return None;
         }
-        let sum = input.short_varint()?;
+        let sum = varint::take_short(&mut input.0)?;
         self.0 = input.0;
         Some(SmallDelta { first_bucket, first_count, rest: rest.as_chunks().0, sum })
     }
@@ -208,6 +164,6 @@ impl<'a> Input<'a> {
             next_bucket = bucket_index + 1;
         }
         self.0 = rest;
-        self.short_varint().map_or_else(|| self.long_varint(128), |sum| Ok(sum.into()))
+        varint::take_wide(&mut self.0)
     }
 }

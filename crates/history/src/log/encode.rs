@@ -24,7 +24,7 @@
 //!
 //! Series numbers are delta-encoded.
 
-use super::codec::{put_delta, put_float, put_labels, put_signed, put_text, put_varint};
+use super::codec::{put_delta, put_float, put_labels, put_signed, put_text};
 use crate::column::Origin;
 use crate::float_histogram;
 use crate::store::compaction::Renumbering;
@@ -33,6 +33,7 @@ use crate::store::sink::Value;
 use std::collections::HashMap;
 use std::sync::Arc;
 use tachometer_engine::{Definition, Kind, SlowOperation, Unit};
+use tachometer_support::varint;
 
 /// The flags of an added series.
 pub(super) mod flags {
@@ -278,7 +279,7 @@ impl Encoder {
                 (Origin::New, Some(zero_time)) => self.time.saturating_sub(zero_time).max(1),
                 _ => self.time.saturating_sub(state.start_time),
             };
-            put_varint(out, age_ms as u64);
+            varint::put(out, age_ms as u64);
             match value {
                 Value::Scalar { bits, .. } => out.extend_from_slice(&bits.to_le_bytes()),
                 Value::Histogram(now, _) => put_delta(out, &float_histogram::cumulative_delta(now)),
@@ -295,7 +296,7 @@ impl Encoder {
         let row_start = out.len();
         put_signed(out, self.time.wrapping_sub(self.last_time));
         for list in [&self.removed, &self.added, &self.changed] {
-            put_varint(out, list.count);
+            varint::put(out, list.count);
             out.extend_from_slice(&list.bytes);
         }
         super::slowest::encode(out, self.time, slowest);
@@ -370,7 +371,7 @@ fn encode_key(
     let address = Arc::as_ptr(&key.definition).addr();
     let (number, definition) =
         &*definitions.entry(address).or_insert_with(|| (next_number, key.definition.clone()));
-    put_varint(out, u64::from(*number));
+    varint::put(out, u64::from(*number));
     if *number == next_number {
         put_text(out, &definition.name);
         put_text(out, &definition.help);
@@ -379,7 +380,7 @@ fn encode_key(
         out.push(definition.precision.figures());
         if definition.kind == Kind::FloatHistogram {
             let bounds = definition.buckets.bounds(definition.unit);
-            put_varint(out, bounds.len() as u64);
+            varint::put(out, bounds.len() as u64);
             out.extend(bounds.iter().flat_map(|bound| bound.to_le_bytes()));
         }
     }

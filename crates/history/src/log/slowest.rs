@@ -10,13 +10,14 @@
 //! An operation's start is stored as the nanoseconds before the time of the row. Each of its stages
 //! is stored as a duration in nanoseconds.
 
-use super::codec::{Input, put_labels, put_signed, put_text, put_varint};
+use super::codec::{Input, put_labels, put_signed, put_text};
 use super::decode::NameInterner;
 use crate::limits::MAX_ROW_OPERATIONS;
 use std::time::Duration;
 use tachometer_engine::SlowOperation;
 use tachometer_engine::columns::{SlowOperationParts, StagedMetric};
 use tachometer_engine::limits::{MAX_LABEL_VALUE_BYTES, MAX_NAME_BYTES, MAX_STAGES};
+use tachometer_support::varint;
 
 /// Converts the time of a row from milliseconds to nanoseconds. Like the engine's clocks, the
 /// result wraps at 64 bits.
@@ -31,22 +32,22 @@ pub(super) fn encode(out: &mut Vec<u8>, time_ms: i64, operations: &[SlowOperatio
     }
     let parts: Vec<_> = operations.iter().map(SlowOperationParts::of).collect();
     let metrics: Vec<_> = parts.chunk_by(|a, b| a.metric == b.metric).collect();
-    put_varint(out, metrics.len() as u64);
+    varint::put(out, metrics.len() as u64);
     for operations in metrics {
         let StagedMetric { name, stages } = &*operations[0].metric;
         put_text(out, name);
-        put_varint(out, stages.len() as u64);
+        varint::put(out, stages.len() as u64);
         for stage in stages.iter() {
             put_text(out, stage);
         }
-        put_varint(out, operations.len() as u64);
+        varint::put(out, operations.len() as u64);
         for operation in operations {
             put_labels(out, &operation.labels);
-            put_varint(out, operation.id);
+            varint::put(out, operation.id);
             let age_ns = millis_to_nanos(time_ms).wrapping_sub(operation.start.as_nanos() as u64);
             put_signed(out, age_ns as i64);
             for nanos in &operation.nanos[..stages.len()] {
-                put_varint(out, *nanos);
+                varint::put(out, *nanos);
             }
         }
     }

@@ -13,5 +13,6 @@ pub mod clock;
 pub mod ending;
 #[cfg(not(tachometer_portable))]
 pub(crate) mod memory;
+pub(crate) mod proc_stat;
 pub(crate) mod thread;
 pub mod time;

@@ -121,10 +121,10 @@ pub(crate) fn activity(thread: u32) -> Activity {
     let Ok(stat) = std::fs::read(format!("/proc/self/task/{thread}/stat")) else {
         return Activity::Unknown;
     };
-    // The state follows the thread's name, which is in parentheses and can contain any byte.
-    match stat.rsplit(|&byte| byte == b')').next() {
+    // Field 3 is the state.
+    match super::proc_stat::stat_field(&stat, 3) {
         // `R` is running or runnable. `D` is an uninterruptible wait, such as for a page.
-        Some([b' ', b'R' | b'D', ..]) => Activity::Runnable(cpu_time),
+        Some('R' | 'D') => Activity::Runnable(cpu_time),
         _ => Activity::Blocked,
     }
 }

@@ -6,8 +6,9 @@ use serde_json::{Value as Json, json};
 use std::collections::HashMap;
 use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::{Buckets, Kind, Snapshot, Unit};
-use tachometer_export::fields::{Fields, varint};
+use tachometer_export::fields::Fields;
 use tachometer_export::wire::Wire as _;
+use tachometer_support::varint;
 
 /// The explicit bucket bounds of each histogram, by metric name.
 #[derive(Debug, Default)]
@@ -146,7 +147,7 @@ impl Converter<'_> {
                         }
                         let mut packed = field.bytes(2).unwrap_or_default();
                         while !packed.is_empty() {
-                            buckets.counts.push(varint(&mut packed).ok()?);
+                            buckets.counts.push(varint::take(&mut packed).ok()?);
                         }
                     }
                 }

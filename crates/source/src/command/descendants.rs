@@ -5,6 +5,7 @@
 
 use super::child::group_of;
 use rustix::process::{Pid, Signal, kill_process_group};
+use tachometer_engine::resources::stat_field;
 
 /// How deeply groups may be nested. Deeper ones keep running, as daemons do.
 const MAX_DEPTH: usize = 16;
@@ -42,7 +43,6 @@ pub(super) fn process_ids() -> impl Iterator<Item = Pid> {
 
 fn parent_of(id: Pid) -> Option<Pid> {
     let stat = std::fs::read(format!("/proc/{}/stat", id.as_raw_nonzero())).ok()?;
-    // The state and the parent follow the program's name, which can contain any byte.
-    let after_name = stat.rsplit(|&byte| byte == b')').next()?;
-    Pid::from_raw(str::from_utf8(after_name).ok()?.split_whitespace().nth(1)?.parse().ok()?)
+    // Field 4 is the parent's ID.
+    Pid::from_raw(stat_field(&stat, 4)?)
 }

@@ -19,16 +19,6 @@ pub fn excerpt(text: &str, max_chars: usize) -> String {
     format!("{:?}", first_chars(text, max_chars))
 }
 
-/// Hashes `texts` as Prometheus hashes the names and values of labels: FNV-1a with the byte 255
-/// after each string. Returns the hash in hexadecimal.
-pub fn fingerprint<'a>(texts: impl Iterator<Item = &'a str>) -> String {
-    const FNV_OFFSET_BASIS: u64 = 0xcbf2_9ce4_8422_2325;
-    const FNV_PRIME: u64 = 0x0100_0000_01b3;
-    let add = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(FNV_PRIME);
-    let bytes = texts.flat_map(|text| text.bytes().chain([255]));
-    format!("{:016x}", bytes.fold(FNV_OFFSET_BASIS, add))
-}
-
 /// Decodes the contents of a text file.
 ///
 /// # Errors

@@ -10,6 +10,7 @@ use crate::encoding::plain;
 use crate::limits::HISTORY_BLOCK_ROWS;
 use tachometer_engine::Precision;
 use tachometer_engine::columns::BucketDelta;
+use tachometer_support::varint;
 
 /// The fixed cost of compressing a row. One unit of work is the cost of compressing one byte.
 pub(crate) const ROW_WORK: usize = 100;
@@ -146,7 +147,7 @@ impl Compressor {
         let totals = self.coder.finish();
         for (end, stream) in std::iter::once((0, totals)).chain(self.streams) {
             if end < HISTORY_BLOCK_ROWS as u32 {
-                plain::varint(&mut out, stream.len() as u128);
+                varint::put(&mut out, stream.len() as u64);
             }
             out.extend(stream);
         }

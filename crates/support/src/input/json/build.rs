@@ -25,15 +25,9 @@ impl Appender<'_> {
         self.0.bytes.extend_from_slice(content);
     }
 
-    /// Appends `tag`, and then `number` in LEB128: seven bits per byte, lowest first, with the top
-    /// bit set in all bytes but the last.
-    fn push_leb128(&mut self, tag: u8, mut number: u64) {
+    fn push_varint(&mut self, tag: u8, number: u64) {
         self.0.bytes.push(tag);
-        while number >= 0x80 {
-            self.0.bytes.push(number as u8 | 0x80);
-            number >>= 7;
-        }
-        self.0.bytes.push(number as u8);
+        crate::varint::put(&mut self.0.bytes, number);
     }
 
     /// Starts an array or an object with a 4-byte placeholder for its length, and returns the
@@ -79,12 +73,12 @@ impl<'de> Visitor<'de> for Appender<'_> {
     }
 
     fn visit_u64<E>(mut self, value: u64) -> Result<(), E> {
-        self.push_leb128(UNSIGNED, value);
+        self.push_varint(UNSIGNED, value);
         Ok(())
     }
 
     fn visit_i64<E>(mut self, value: i64) -> Result<(), E> {
-        self.push_leb128(if value < 0 { NEGATIVE } else { UNSIGNED }, value.unsigned_abs());
+        self.push_varint(if value < 0 { NEGATIVE } else { UNSIGNED }, value.unsigned_abs());
         Ok(())
     }
 
@@ -94,7 +88,7 @@ impl<'de> Visitor<'de> for Appender<'_> {
     }
 
     fn visit_str<E>(mut self, text: &str) -> Result<(), E> {
-        self.push_leb128(STRING, text.len() as u64);
+        self.push_varint(STRING, text.len() as u64);
         self.0.bytes.extend_from_slice(text.as_bytes());
         Ok(())
     }

@@ -6,9 +6,9 @@
 //! | value | bytes after the tag |
 //! |---|---|
 //! | `null`, `true`, `false` | none |
-//! | integer | its magnitude as a LEB128 number |
+//! | integer | its magnitude as a varint |
 //! | float | 8, little-endian |
-//! | string | its length as a LEB128 number, then UTF-8 |
+//! | string | its length as a varint, then UTF-8 |
 //! | array, object | the length of the content as 4 bytes, then the items, or alternating keys and values |
 //!
 //! Skipping a value takes constant time, so a lookup is linear in the number of siblings. As with
@@ -118,8 +118,8 @@ impl<'a> Json<'a> {
         match self.0[0] {
             NULL => Value::Null,
             tag @ (FALSE | TRUE) => Value::Bool(tag == TRUE),
-            UNSIGNED => Value::Number(read_leb128(rest).0.into()),
-            NEGATIVE => Value::Number((read_leb128(rest).0 as i64).wrapping_neg().into()),
+            UNSIGNED => Value::Number(read_varint(rest).0.into()),
+            NEGATIVE => Value::Number((read_varint(rest).0 as i64).wrapping_neg().into()),
             FLOAT => {
                 let float = f64::from_le_bytes(*rest.first_chunk().expect("a float has 8 bytes"));
                 Number::from_f64(float).map_or(Value::Null, Value::Number)
@@ -177,7 +177,7 @@ impl<'a> Json<'a> {
     /// Returns the UTF-8 bytes of a string value.
     fn string_bytes(self) -> &'a [u8] {
         let rest = &self.0[1..];
-        &rest[read_leb128(rest).1..]
+        &rest[read_varint(rest).1..]
     }
 }
 
@@ -188,10 +188,10 @@ impl<'a> Iterator for Items<'a> {
         let (&tag, rest) = self.0.split_first()?;
         let length = match tag {
             NULL | FALSE | TRUE => 0,
-            UNSIGNED | NEGATIVE => read_leb128(rest).1,
+            UNSIGNED | NEGATIVE => read_varint(rest).1,
             FLOAT => 8,
             STRING => {
-                let (length, prefix_bytes) = read_leb128(rest);
+                let (length, prefix_bytes) = read_varint(rest);
                 prefix_bytes + length as usize
             }
             _ => {
@@ -274,17 +274,11 @@ impl fmt::Display for Json<'_> {
     }
 }
 
-/// Decodes the LEB128 integer at the start of `bytes`. Returns its value and its length in bytes.
-fn read_leb128(bytes: &[u8]) -> (u64, usize) {
-    let (mut value, mut length) = (0, 0);
-    loop {
-        let byte = bytes[length];
-        value |= u64::from(byte & 0x7f) << (7 * length);
-        length += 1;
-        if byte < 0x80 {
-            return (value, length);
-        }
-    }
+/// Decodes the varint at the start of `bytes`. Returns its value and its length in bytes.
+fn read_varint(bytes: &[u8]) -> (u64, usize) {
+    let mut rest = bytes;
+    let value = crate::varint::take(&mut rest).expect("a document has only valid varints");
+    (value, bytes.len() - rest.len())
 }
 
 #[cfg(test)]
