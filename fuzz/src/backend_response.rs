@@ -6,7 +6,6 @@
 use serde_json::Value;
 use tachometer::backend::parse_answer;
 use tachometer::query::{Answer, Labels, Sample};
-use tachometer_support::input::text::utf8;
 
 /// A query result in a form that can be compared. Each series has three parts: its labels, its
 /// float samples as `(time in milliseconds, bits of the value)`, and its number of histograms.
@@ -16,9 +15,8 @@ type FlatSeries = Vec<(Labels, Vec<(i64, u64)>, usize)>;
 pub fn run(text: &str) {
     match parse_answer(text) {
         Ok(result) => {
-            // `utf8` removes a byte order mark, which the parser accepts but `serde_json` rejects.
-            let tree: Value = serde_json::from_slice(&utf8(text.as_bytes()))
-                .expect("an accepted response is valid JSON");
+            let tree: Value =
+                serde_json::from_str(text).expect("an accepted response is valid JSON");
             assert_eq!(tree["status"], "success");
             let kind = match &result {
                 Answer::Scalar { .. } => "scalar",
@@ -112,7 +110,8 @@ mod tests {
     fn a_response_with_a_byte_order_mark_agrees_with_the_oracle() {
         let json = r#"{"status":"success","data":{"resultType":"scalar","result":[1,"2"]}}"#;
         let text = format!("\u{feff}{json}");
-        assert!(parse_answer(&text).is_ok());
+        assert!(parse_answer(json).is_ok() && parse_answer(&text).is_err());
+        run(json);
         run(&text);
     }
 }

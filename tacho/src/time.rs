@@ -2,7 +2,8 @@
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use tachometer_query::calendar::parse_rfc3339;
+use jiff::fmt::temporal::Pieces;
+use jiff::tz::Offset;
 
 /// Returns the time since the Unix epoch.
 pub fn unix_now() -> Duration {
@@ -43,29 +44,21 @@ pub(crate) fn parse_time(text: &str) -> Result<i64, String> {
         return Err(format!("this is a duration; for that long ago, write now-{text}"));
     }
 
-    let upper = text.to_ascii_uppercase();
-    let (date, rest) = upper
-        .split_once(['T', ' '])
-        .ok_or_else(|| format!("a time needs both a date and a time of day; {hint}"))?;
-    let (clock, zone) = rest.split_at(rest.find(['Z', 'U', '+', '-', ' ']).unwrap_or(rest.len()));
-    let seconds = if clock.len() == "18:00".len() { ":00" } else { "" };
-    let offset = match zone.trim_start() {
-        "" | "Z" | "UTC" => "Z".to_owned(),
-        name if !name.starts_with(['+', '-']) => {
-            return Err(format!(
-                "a time zone needs its offset, because names are ambiguous; {hint}"
-            ));
-        }
-        offset => match offset.split_at_checked("+01".len()).ok_or(hint)? {
-            (hours, "") => format!("{hours}:00"),
-            (hours, minutes) => format!("{hours}:{}", minutes.trim_start_matches(':')),
-        },
+    let invalid = || {
+        format!(
+            "a time needs both a date and a time of day, and a time zone needs its offset; {hint}"
+        )
     };
-    let time_ms = parse_rfc3339(&format!("{date}T{clock}{seconds}{offset}")).ok_or(hint)?;
-    if zone.is_empty() {
+    // `date` and Go print a space before the offset, which ISO 8601 does not allow.
+    let iso = text.to_ascii_uppercase().replace(" UTC", "Z").replace(" +", "+").replace(" -", "-");
+    let pieces = Pieces::parse(&iso).map_err(|_| invalid())?;
+    let time = pieces.time().filter(|_| pieces.time_zone_annotation().is_none());
+    let local = pieces.date().to_datetime(time.ok_or_else(invalid)?);
+    let offset = pieces.to_numeric_offset().unwrap_or_else(|| {
         crate::terminal::log_line(format_args!("{text} has no offset, so it is read as UTC"));
-    }
-    Ok(time_ms)
+        Offset::UTC
+    });
+    Ok(offset.to_timestamp(local).map_err(|_| hint)?.as_millisecond())
 }
 
 #[cfg(test)]
@@ -100,6 +93,8 @@ mod tests {
             ("17:00", "both a date"),
             ("2023-11-14", "both a date"),
             ("2023-11-14 22:14 IST", "needs its offset"),
+            ("2023-11-14T22:14[Asia/Kolkata]", "needs its offset"),
+            ("2023-11-14 22:14 UTC+1", "needs its offset"),
             ("2023-02-30T22:14Z", "use Unix"),
             ("now/d", "use Unix"),
             ("NaN", "use Unix"),

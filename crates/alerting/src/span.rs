@@ -1,5 +1,7 @@
 //! Human-readable durations such as `500ms`, `1.5s` and `2m`.
 
+use jiff::civil::{Date, date};
+use jiff::fmt::friendly::SpanParser;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::time::Duration;
@@ -20,74 +22,49 @@ impl Span {
     }
 }
 
-/// The names of each unit, and its length in nanoseconds. Formatting uses a unit's first name, and
-/// never uses units longer than a day.
-const UNITS: [(&[&str], u64); 10] = [
-    (&["ns", "nsec", "nanos"], 1),
-    (&["us", "µs", "usec", "micros"], 1_000),
-    (&["ms", "msec", "millis"], 1_000_000),
-    (&["s", "sec", "secs", "second", "seconds"], 1_000_000_000),
-    (&["m", "min", "mins", "minute", "minutes"], 60_000_000_000),
-    (&["h", "hr", "hrs", "hour", "hours"], 3_600_000_000_000),
-    (&["d", "day", "days"], DAY_NS),
-    (&["w", "wk", "wks", "week", "weeks"], 7 * DAY_NS),
-    (&["month", "months"], 365 * DAY_NS / 12),
-    (&["y", "yr", "yrs", "year", "years"], 365 * DAY_NS),
+/// The units that formatting uses, each with its length in nanoseconds.
+const UNITS: [(&str, u128); 7] = [
+    ("d", 86_400_000_000_000),
+    ("h", 3_600_000_000_000),
+    ("m", 60_000_000_000),
+    ("s", 1_000_000_000),
+    ("ms", 1_000_000),
+    ("us", 1_000),
+    ("ns", 1),
 ];
-const DAY_NS: u64 = 86_400_000_000_000;
 
-const EXPECTED: &str = "expected a duration: numbers that each have a unit (ns, us, ms, s, m, h, d, w, y), as in \"500ms\" or \"1m30s\"";
+/// The date from which years and months are counted. The first three years have 365 days each.
+const CALENDAR_START: Date = date(2001, 1, 1);
+
+const EXPECTED: &str = "expected a duration: numbers that each have a unit (ns, us, ms, s, m, h, d, w, y), as in \"500ms\" or \"1m30s\", with the largest unit first and whole days, weeks and years";
 
 impl std::str::FromStr for Span {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let invalid = || format!("{text:?} is invalid; {EXPECTED}");
-        let mut rest = text.trim();
-        let mut total_ns = 0u64;
-        loop {
-            let end = rest.find(|c: char| !c.is_ascii_digit() && c != '.').ok_or_else(invalid)?;
-            let (number, after) = rest.split_at(end);
-            let after = after.trim_start();
-            let end = after.find(|c: char| !c.is_alphabetic()).unwrap_or(after.len());
-            let (unit, after) = after.split_at(end);
-            if unit == "M" {
-                return Err(format!(
-                    "{text:?} may mean minutes or months; write {number}m or {number}months"
-                ));
-            }
-            let unit = unit.to_lowercase();
-            let entry = UNITS.iter().find(|(names, _)| names.contains(&&*unit));
-            let &(_, unit_ns) = entry.ok_or_else(invalid)?;
-            let part = match number.parse::<u64>() {
-                Ok(whole) => whole.checked_mul(unit_ns),
-                // A fractional number, as in `1.5s`.
-                Err(_) => number
-                    .parse::<f64>()
-                    .ok()
-                    .map(|count| (count * unit_ns as f64).round())
-                    .filter(|part_ns| *part_ns < u64::MAX as f64)
-                    .map(|part_ns| part_ns as u64),
-            };
-            total_ns = part.and_then(|part| total_ns.checked_add(part)).ok_or_else(invalid)?;
-            rest = after.trim_start();
-            if rest.is_empty() {
-                return Ok(Span(Duration::from_nanos(total_ns)));
-            }
+        let lowercase = text.trim().to_lowercase();
+        if text.split(|c: char| !c.is_alphabetic()).any(|unit| unit == "M") {
+            return Err(format!(
+                "{text:?} may mean minutes or months; for minutes, write {lowercase}"
+            ));
         }
+        SpanParser::new()
+            .parse_span(lowercase)
+            .and_then(|span| span.to_duration(CALENDAR_START))
+            .ok()
+            // jiff takes a comma for a decimal point, which would make `1,500ms` 1.5 ms.
+            .filter(|_| !text.contains(','))
+            .and_then(|duration| duration.as_nanos().try_into().ok())
+            .map(|total_ns| Span(Duration::from_nanos(total_ns)))
+            .ok_or_else(|| format!("{text:?} is invalid; {EXPECTED}"))
     }
 }
 
 impl std::fmt::Display for Span {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let total_ns = self.0.as_nanos();
-        let divides_evenly = |unit: &&(&[&str], u64)| total_ns.is_multiple_of(u128::from(unit.1));
-        let largest =
-            UNITS.iter().take_while(|unit| unit.1 <= DAY_NS).filter(divides_evenly).last();
-        match largest {
-            Some((names, unit_ns)) if total_ns > 0 => {
-                write!(f, "{}{}", total_ns / u128::from(*unit_ns), names[0])
-            }
+        match UNITS.iter().find(|(_, unit_ns)| total_ns.is_multiple_of(*unit_ns)) {
+            Some((name, unit_ns)) if total_ns > 0 => write!(f, "{}{name}", total_ns / unit_ns),
             _ => write!(f, "0s"),
         }
     }

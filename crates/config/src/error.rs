@@ -7,7 +7,6 @@ use std::fmt;
 use std::ops::Range;
 use std::path::PathBuf;
 use tachometer_engine::Error;
-use tachometer_support::input::text::find_typographic_char;
 use toml::de::DeTable;
 
 /// An error in a configuration, with its location.
@@ -109,32 +108,11 @@ impl ConfigError {
             Some(key) if !message.contains(&format!("`{key}`")) => format!("`{key}`: {message}"),
             _ => message,
         };
-
-        if path.is_none() && looks_like_yaml(text) {
-            let reason = "this looks like YAML, but a configuration is TOML, as `tacho config \
-                          example` prints it; a rule file goes in `files` under [rules]";
-            return ConfigError { file: None, place, reason: reason.to_owned() };
-        }
-        // `path` is `None` if `text` has a syntax error, which a typographic character may explain.
-        if path.is_none()
-            && let Some((_, character)) = find_typographic_char(line)
-        {
-            reason += &format!(
-                "; the line contains the typographic character {character:?}: replace it with ASCII"
-            );
+        if DeTable::parse(text).is_err() {
+            reason += "; a configuration must be valid TOML";
         }
         ConfigError { file: None, place, reason }
     }
-}
-
-/// Returns whether the first line that is not a comment is `---`, an item of a list or `key: …`.
-fn looks_like_yaml(text: &str) -> bool {
-    let mut lines = text.lines().map(str::trim);
-    let Some(first) = lines.find(|line| !line.is_empty() && !line.starts_with('#')) else {
-        return false;
-    };
-    let word = first.split_whitespace().next().unwrap_or_default();
-    ["---", "-"].contains(&word) || word.ends_with(':') && !word.contains(['=', '"', '\'', '['])
 }
 
 /// Removes the quoted value from `message` if the key at `path` may hold a secret.

@@ -13,7 +13,7 @@ use tachometer_alerting::rules::status::{beyond_retention, expanded_bytes};
 use tachometer_alerting::rules::{RuleFile, RuleManager, RuleManagerBuilder, RuleSettings};
 use tachometer_engine::Error;
 use tachometer_engine::diagnostics::{Level, log_message};
-use tachometer_support::input::text::{decoded, find_typographic_char};
+use tachometer_support::input::text::decoded;
 use tachometer_support::input::{Allowance, read_file};
 
 /// Requires the `history` and `rules` features.
@@ -167,10 +167,5 @@ fn read_rule_file(path: &Path) -> Result<RuleFile, String> {
         Err(error) => Err(error.to_string()),
     };
     let text = text.map_err(|error| format!("{name} cannot be read: {error}"))?;
-    RuleFile::parse(&name, &text).map_err(|errors| match find_typographic_char(&text) {
-        Some((line, character)) if errors.to_string().contains("invalid YAML") => {
-            format!("{errors}; line {line} has {character:?}: replace it with the ASCII character")
-        }
-        _ => errors.to_string(),
-    })
+    RuleFile::parse(&name, &text).map_err(|errors| errors.to_string())
 }

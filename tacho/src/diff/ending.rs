@@ -1,26 +1,24 @@
 //! Recognizes a scrape that was cut off in the text format, which has no mark for its end.
 //!
-//! Whatever the old scrape has lost is not compared, so a port could drop it and still pass. A cut
-//! within a sample's name or labels is a syntax error. This module finds those within a comment, a
+//! Whatever the old scrape has lost is not compared, so a port could drop it and still pass. Every line ends
+//! with a line break, which shows a cut within a line. A cut between two lines shows only within a
 //! histogram or a summary.
 
-use anyhow::bail;
+use anyhow::{bail, ensure};
 use tachometer_source::{SampleFamily, SampleValue, Samples};
 
 use super::inventory::is_distribution;
 
 /// Fails if `text`, which has the `samples`, ends where no exporter stops.
 pub(super) fn check(text: &[u8], samples: &Samples) -> anyhow::Result<()> {
+    ensure!(
+        text.rsplit(|&byte| byte == b'\n').next().unwrap_or_default().trim_ascii().is_empty(),
+        "its last line has no line break, so it seems to be cut off; save it again, or add the \
+         line break if it is complete"
+    );
+
     let last_line = text.trim_ascii_end().rsplit(|&byte| byte == b'\n').next().unwrap_or_default();
     let last_line = String::from_utf8_lossy(last_line.trim_ascii_start());
-    if last_line.starts_with('#') {
-        // The parser has checked that a type is complete.
-        if !text.ends_with(b"\n") && !last_line.starts_with("# TYPE ") {
-            bail!("it ends inside a comment, so it was cut off; save it again");
-        }
-        return Ok(());
-    }
-
     let name = last_line.split(['{', ' ', '\t']).next().unwrap_or_default();
     for family in samples.families.iter().filter(|family| is_distribution(family.kind)) {
         if let Some(suffix @ ("" | "_bucket" | "_sum" | "_count")) =

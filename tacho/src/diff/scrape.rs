@@ -1,10 +1,10 @@
-//! Finds the format of a scrape and parses it, or says what the input is instead.
+//! Finds the format of a scrape and parses it.
 //!
 //! Only the bytes count: a file has no content type, and many servers label OpenMetrics as text.
 
 use std::borrow::Cow;
 
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{Context as _, bail};
 use flate2::read::MultiGzDecoder;
 use tachometer_source::steps::{Details, parse_in_detail};
 use tachometer_source::{PageFormat, Samples, SourceError};
@@ -14,13 +14,9 @@ use tachometer_support::input::text::{excerpt, utf8};
 use super::{ending, size};
 use crate::limits::MAX_SCRAPE_BYTES;
 
-const ADVICE: &str = "use the URL of the metrics, or a file with the body of its response";
-
 const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
 /// The tag of a protobuf family's name, which is its first field.
 const NAME_TAG: u8 = 0x0a;
-/// The number of bytes at the start of an invalid input that decide how it is described.
-const START_BYTES: usize = 256;
 const EXCERPT_CHARS: usize = 80;
 
 /// The samples of one scrape.
@@ -41,7 +37,9 @@ impl Scrape {
     pub fn parse(bytes: &[u8]) -> anyhow::Result<Scrape> {
         let scrape = parse_any_format(bytes)?;
         if scrape.samples.families.is_empty() && scrape.details.empty_families.is_empty() {
-            bail!("it has no metrics; {ADVICE}");
+            bail!(
+                "it has no metrics; use the URL of the metrics, or a file with the body of its response"
+            );
         }
         size::check_names(&scrape.samples)?;
         Ok(scrape)
@@ -51,50 +49,35 @@ impl Scrape {
 fn parse_any_format(bytes: &[u8]) -> anyhow::Result<Scrape> {
     let bytes = decompress(bytes)?;
     // Text can begin like protobuf, and protobuf like any text, so only parsing tells them apart.
+    let mut as_protobuf = String::new();
     if starts_like_protobuf(&bytes) {
         match parse_as(PageFormat::Protobuf, &bytes) {
             Ok(scrape) => return Ok(scrape),
-            Err(error) => size::check_parser_error(&error)?,
+            Err(error) => {
+                size::check_parser_error(&error)?;
+                as_protobuf = format!(" or in protobuf ({error})");
+            }
         }
     }
     let text = utf8(&bytes);
     size::check_text(&text)?;
-    let trimmed = text.trim_ascii();
-    let start = String::from_utf8_lossy(&trimmed[..trimmed.len().min(START_BYTES)]);
-    let format = if ends_with_eof(trimmed) { PageFormat::OpenMetrics } else { PageFormat::Text };
-
-    if start.starts_with(['{', '[']) {
-        let error = match parse_as(PageFormat::Json, &text) {
-            Ok(scrape) => return Ok(scrape),
-            Err(error) => error,
-        };
-        // A line of text also begins with a brace, if the name of its metric is quoted.
-        match parse_as(format, &text) {
-            Ok(scrape) => return Ok(scrape),
-            Err(error) => size::check_parser_error(&error)?,
-        }
+    let (format, format_name) = if starts_like_json(&text) {
         size::check_json(&text)?;
-        ensure!(!starts_like_snapshot(&start), "its JSON snapshot cannot be read: {error}");
-        let start = excerpt(&start, EXCERPT_CHARS);
-        bail!("it is not a scrape, but begins with {start} ({error}); {ADVICE}");
-    }
-    let error = match parse_as(format, &text) {
-        Ok(scrape) if format == PageFormat::Text => {
-            return ending::check(&text, &scrape.samples).map(|()| scrape);
-        }
-        Ok(scrape) => return Ok(scrape),
-        Err(error) => error,
+        (PageFormat::Json, "tachometer's JSON")
+    } else if ends_with_eof(&text) {
+        (PageFormat::OpenMetrics, "OpenMetrics")
+    } else {
+        (PageFormat::Text, "the text format")
     };
-    size::check_parser_error(&error)?;
-    let is_binary = start.bytes().any(|byte| byte < b'\t');
-    if start.starts_with("HTTP/") {
-        bail!("it begins with the headers of a response; save only the body");
-    } else if is_binary {
-        bail!("it is neither text nor a complete scrape in protobuf; {ADVICE}");
-    } else if start.starts_with('<') {
-        bail!("it is not a scrape, but a page of HTML or XML; {ADVICE}");
+    let scrape = parse_as(format, &text).or_else(|error| {
+        size::check_parser_error(&error)?;
+        let start = excerpt(&String::from_utf8_lossy(text.trim_ascii()), EXCERPT_CHARS);
+        bail!("it is not a scrape in {format_name} ({error}){as_protobuf}; it begins with {start}")
+    })?;
+    if format == PageFormat::Text {
+        ending::check(&text, &scrape.samples)?;
     }
-    bail!("it is not a valid scrape: {error}")
+    Ok(scrape)
 }
 
 /// Whether `text` has the last line of OpenMetrics.
@@ -123,7 +106,9 @@ fn starts_like_protobuf(bytes: &[u8]) -> bool {
     last_of_length.is_some_and(|index| bytes.get(index + 1) == Some(&NAME_TAG))
 }
 
-/// Whether `start` has the field that marks a snapshot in tachometer's JSON.
-fn starts_like_snapshot(start: &str) -> bool {
-    String::from_iter(start.split_whitespace()).contains(r#""format":"tachometer""#)
+/// Whether `text` begins with a brace, a string and a colon. A line of the text format also begins
+/// with a brace if the name of its metric is quoted, but no colon follows that name.
+fn starts_like_json(text: &[u8]) -> bool {
+    let after_string = text.split(|&byte| byte == b'"').nth(2).unwrap_or_default();
+    text.trim_ascii_start().starts_with(b"{") && after_string.trim_ascii_start().starts_with(b":")
 }

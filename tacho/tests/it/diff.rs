@@ -20,7 +20,12 @@ use test_support::servers::edge_case_registry;
 
 use crate::common::command::{output, tacho};
 
-fn diff(old: impl AsRef<[u8]>, new: impl AsRef<[u8]>) -> Report {
+/// Compares two texts, whose last lines need no line break.
+fn diff(old: impl AsRef<str>, new: impl AsRef<str>) -> Report {
+    diff_bytes([old.as_ref(), "\n"].concat(), [new.as_ref(), "\n"].concat())
+}
+
+fn diff_bytes(old: impl AsRef<[u8]>, new: impl AsRef<[u8]>) -> Report {
     compare(&Scrape::parse(old.as_ref()).unwrap(), &Scrape::parse(new.as_ref()).unwrap())
 }
 
@@ -215,7 +220,7 @@ fn a_scrape_that_was_cut_inside_a_metric_is_refused() {
         r#"summary;h{quantile="0.5"} 0;h{quantile="0.9"} 0;h_sum 0;h_count 0;"#,
     ] {
         let whole = format!("a 1;# HELP h Waits.;# TYPE h {samples}").replace(';', "\n");
-        assert!(diff(&whole, &whole).is_empty());
+        assert!(diff_bytes(&whole, &whole).is_empty());
         let (in_help, in_samples) = (5..=19, whole.find("\nh").unwrap() + 2..whole.len() - 1);
         for length in in_help.chain(in_samples) {
             assert!(Scrape::parse(&whole.as_bytes()[..length]).is_err(), "{}", &whole[..length]);
@@ -232,6 +237,18 @@ fn a_scrape_that_was_cut_inside_a_metric_is_refused() {
     ] {
         assert_lines(whole, whole, &[]);
     }
+}
+
+#[test]
+fn a_scrape_that_was_cut_inside_a_line_is_refused() {
+    let whole = "# TYPE a gauge\na 123 456\nb{x=\"y\"} 1.25\r\n# EOF";
+    for length in 1..whole.len() {
+        let cut = &whole[..length];
+        assert_eq!(Scrape::parse(cut.as_bytes()).is_ok(), cut.ends_with('\n'), "{cut}");
+    }
+    assert!(Scrape::parse(whole.as_bytes()).is_ok());
+    let error = Scrape::parse(b"a 1\nb 12").unwrap_err().to_string();
+    assert!(error.starts_with("its last line has no line break"), "{error}");
 }
 
 #[test]
@@ -254,7 +271,7 @@ fn a_snapshot_that_cannot_be_read_is_still_called_one() {
     let large = error(format!("{start}{}}}", " ".repeat(tachometer::limits::MAX_JSON_BYTES)));
     assert!(large.starts_with("it is too large: its JSON has "), "{large}");
     let cut = error(start.to_owned());
-    assert!(cut.starts_with("its JSON snapshot cannot be read: "), "{cut}");
+    assert!(cut.starts_with("it is not a scrape in tachometer's JSON ("), "{cut}");
 }
 
 #[test]
@@ -461,7 +478,7 @@ fn every_format_of_a_snapshot_has_the_same_series() {
     let larger = in_every_format(&engine);
 
     for (old, with_more) in scrapes.iter().zip(&larger) {
-        assert!(diff(old, old).is_empty());
+        assert!(diff_bytes(old, old).is_empty());
         for new in &scrapes {
             // OpenMetrics forbids these types for such a name and such bounds.
             let lost_types = [
@@ -470,7 +487,7 @@ fn every_format_of_a_snapshot_has_the_same_series() {
             ];
             let lost_types = if *new == scrapes[1] && old != new { &lost_types[..] } else { &[] };
             let breaking = |old: &[u8]| {
-                let report = diff(old, new).to_string();
+                let report = diff_bytes(old, new).to_string();
                 let lines = report.lines().filter(|line| line.starts_with(['c', 'g']));
                 Vec::from_iter(lines.map(str::to_owned))
             };
@@ -494,7 +511,7 @@ fn files_are_read_as_people_save_them() {
     let registry = Registry::new();
     registry.metric("size", "Größen.").label("city", "Zürich").histogram().unwrap();
     let [text, open_metrics, protobuf, json] = in_every_format(&manual_engine(&registry));
-    assert!(diff(&protobuf, gzip(&protobuf)).is_empty());
+    assert!(diff_bytes(&protobuf, gzip(&protobuf)).is_empty());
     for bytes in [text, open_metrics, json] {
         let text = String::from_utf8(bytes).unwrap();
         let windows = format!("\u{feff}{}\r\n", text.replace('\n', "\r\n"));
@@ -503,9 +520,9 @@ fn files_are_read_as_people_save_them() {
             Vec::from_iter(windows.encode_utf16().flat_map(u16::to_be_bytes)),
             gzip(windows.as_bytes()),
             windows.into_bytes(),
-            format!("\n\n{}", text.trim_end()).into_bytes(),
+            format!("\n\n{text}\n ").into_bytes(),
         ] {
-            let report = diff(&text, saved);
+            let report = diff_bytes(&text, saved);
             assert!(report.is_empty(), "{report}");
         }
     }
@@ -518,7 +535,7 @@ fn protobuf_is_recognized_whichever_character_its_length_is() {
         let registry = Registry::new();
         registry.gauge("a", &"h".repeat(length)).unwrap();
         let [text, _, protobuf, _] = in_every_format(&manual_engine(&registry));
-        assert!(diff(text, protobuf).is_empty(), "{length}");
+        assert!(diff_bytes(text, protobuf).is_empty(), "{length}");
     }
 }
 
@@ -531,14 +548,14 @@ fn what_is_not_a_scrape_is_described() {
         (&b""[..], "it has no metrics"),
         (b"\xef\xbb\xbf\r\n", "it has no metrics"),
         (b"# EOF\n", "it has no metrics"),
-        (b"\n<!DOCTYPE html>\n<title>Sign in</title>", "a page of HTML"),
+        (b"\n<!DOCTYPE html>\n<title>Sign in</title>", r#"begins with "<!DOCTYPE html>"#),
         (br#"{"error": "no such route"}"#, "no such route"),
         (b"[]", "it is not a scrape"),
         (b"404 page not found\n", r#"line 1: expected a metric name, found "404 page"#),
-        (b"HTTP/1.1 200 OK\r\n\r\na 1\n", "the headers of a response"),
-        (&with_headers, "the headers of a response"),
+        (b"HTTP/1.1 200 OK\r\n\r\na 1\n", r#"begins with "HTTP/1.1 200 OK"#),
+        (&with_headers, r#"begins with "HTTP/2 200"#),
         (b"a 1\nb{x=\"1", "line 2: "),
-        (&protobuf[..protobuf.len() - 1], "neither text nor a complete scrape in protobuf"),
+        (&protobuf[..protobuf.len() - 1], " or in protobuf ("),
         (&compressed[..compressed.len() - 1], "corrupt or was cut off"),
     ] {
         let error = Scrape::parse(bytes).unwrap_err().to_string();

@@ -168,7 +168,7 @@ fn responses_are_shown_escaped_and_json_keeps_their_text() {
     let metric = json!({"__name__": HOSTILE, HOSTILE: "v"});
     let data = json!({"resultType": "vector", "result": [{"metric": metric, "value": [1, "2"]}]});
     let body = json!({"status": "success", "data": data}).to_string();
-    let url = server(move |_| (200, format!("\u{feff}{body}")));
+    let url = server(move |_| (200, body.clone()));
     let text = run_ok(Path::new("."), &format!("query up --url {url}"));
     assert!(text.contains(&format!("{ESCAPED}{{{ESCAPED}=\"v\"}}")), "{text}");
     let text = run_ok(Path::new("."), &format!("query up --json --url {url}"));

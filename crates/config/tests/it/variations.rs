@@ -60,20 +60,22 @@ fn files_are_read_in_any_supported_encoding() {
         let units = text.encode_utf16().flat_map(u16::to_le_bytes);
         [0xFF, 0xFE].into_iter().chain(units).collect::<Vec<u8>>()
     };
-    fs::write(directory.join("rules/1.yml"), ["\u{feff}", rule].concat()).unwrap();
     fs::write(directory.join("rules/2.yml"), utf16(rule)).unwrap();
     fs::write(directory.join("rules/notes.txt"), "no rules").unwrap();
-    fs::write(directory.join("token"), "\u{feff}hunter2\r\n").unwrap();
     let text = "[rules]\r\nfiles = [\"rules/*.yml\"]\r\n[engine]\r\nlabels = { city = \"Zürich\" }\r\n\
                 [listener]\r\nbearer_tokens = [{ file = \"token\" }]\r\n";
     let file = directory.join("settings.toml");
-    for contents in [
-        text.as_bytes().to_vec(),
-        ["\u{feff}", text].concat().into_bytes(),
-        utf16(text),
-        text.replace("\r\n", "\r").into_bytes(),
-    ] {
-        fs::write(&file, contents).unwrap();
+    let encodings: [fn(&str) -> Vec<u8>; 5] = [
+        |text| text.replace("\r\n", "\n").into(),
+        |text| text.trim_end().into(),
+        |text| ["\u{feff}", text].concat().into(),
+        utf16,
+        |text| ["\u{feff}", text].concat().encode_utf16().flat_map(u16::to_be_bytes).collect(),
+    ];
+    for encode in encodings {
+        fs::write(directory.join("rules/1.yml"), encode(rule)).unwrap();
+        fs::write(directory.join("token"), encode("hunter2\r\n")).unwrap();
+        fs::write(&file, encode(text)).unwrap();
         let (config, description) = Config::check_file(&file).unwrap();
         assert_eq!(config.engine.labels["city"], "Zürich");
         assert_eq!(config.rules.load().unwrap().len(), 2, "{description}");
@@ -83,13 +85,16 @@ fn files_are_read_in_any_supported_encoding() {
     fs::write(&file, b"[engine]\nlabels = { city = \"Z\xfcrich\" }\n").unwrap();
     let error = Config::load(Some(&file)).unwrap_err().to_string();
     assert!(error.contains("line 2") && error.contains("save the file as UTF-8"), "{error}");
+    fs::write(&file, text.replace("\r\n", "\r")).unwrap();
+    let error = Config::load(Some(&file)).unwrap_err().to_string();
+    assert!(error.contains("carriage return"), "{error}");
     // Word processors substitute typographic quotes and spaces.
     let error = Config::parse("[engine]\ninterval = \u{201c}1s\u{201d}\n").unwrap_err().to_string();
-    assert!(error.contains("line 2") && error.contains("replace it with ASCII"), "{error}");
+    assert!(error.contains("line 2, column 12") && error.contains("valid TOML"), "{error}");
     fs::write(directory.join("rules/1.yml"), "groups:\n- name:\u{a0}g\n  rules: []\n").unwrap();
     fs::write(&file, text).unwrap();
     let error = Config::check_file(&file).unwrap_err().to_string();
-    assert!(error.contains("1.yml") && error.contains("line 2 has '\\u{a0}'"), "{error}");
+    assert!(error.contains("1.yml:3:") && error.contains("invalid YAML"), "{error}");
     fs::remove_dir_all(directory).unwrap();
 }
 
@@ -161,15 +166,15 @@ fn more_labels_than_an_engine_accepts_are_refused() {
 }
 
 #[test]
-fn a_yaml_file_is_recognized() {
-    for (text, is_yaml) in [
+fn a_syntax_error_names_the_expected_format() {
+    for (text, is_syntax_error) in [
         ("groups:\n- name: raft\n", true),
         ("# Settings\n---\nengine:\n  interval: 1s\n", true),
         ("enabled: false\n", true),
-        ("[engine]\ninterval 1s\n", false),
-        ("a='b: \n", false),
+        ("[engine]\ninterval 1s\n", true),
+        ("[engine]\ninterval = 1\n", false),
     ] {
         let error = tachometer::config::Config::parse(text).unwrap_err();
-        assert_eq!(error.reason.contains("looks like YAML"), is_yaml, "{error}");
+        assert_eq!(error.reason.contains("must be valid TOML"), is_syntax_error, "{error}");
     }
 }

@@ -65,7 +65,7 @@ fn a_log_of_the_hdrhistogram_crate_is_read_and_written_again() {
 const ENCODED: &str = "HISTFAAAACN4nJNpmSzMwMDAwgABzFCaEch0M9ixgMH+AwMMcAEAYAMEWQ==";
 
 #[test]
-fn logs_from_other_tools_and_spreadsheets_are_read() {
+fn logs_from_other_tools_are_read() {
     let log = format!(
         "#[Histogram log format version 1.3]\n\
          #[StartTime: 1800000000.000 (seconds since epoch), Fri Jan 15 08:00:00 UTC 2027]\n\
@@ -83,20 +83,13 @@ fn logs_from_other_tools_and_spreadsheets_are_read() {
         [(None, 1_800_000_000_500, 1_000), (Some("a;b"), 1_800_000_002_000, 250)]
     );
 
-    let quoted = |line: &str| format!("\"{}\"\n", line.replace('"', "").replace(',', "\",\""));
-    // The same log, as other tools or a spreadsheet might write it.
+    // The same log, as other tools or an editor might write it.
     let variants = [
         log.replace(".000", ""),
         log.replace("StartTime: 1800000000.000", "Basetime: 1800000000"),
         log.replace(" (seconds since epoch), Fri Jan 15 08:00:00 UTC 2027", ""),
         log.replace('\n', "\r\n"),
-        log.replace('\n', "\r"),
         log.replace('\n', " \n\n"),
-        log.replace('\n', ",,\n,,,\n"),
-        log.replace(',', ", "),
-        log.replace(',', "\t").replace('.', ","),
-        log.replace('"', ""),
-        log.lines().map(quoted).collect(),
         log.trim_end().to_owned(),
         format!("\u{feff}{log}"),
     ];
@@ -106,8 +99,6 @@ fn logs_from_other_tools_and_spreadsheets_are_read() {
     let utf16 =
         format!("\u{feff}{log}").encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>();
     assert_eq!(read(&utf16).as_ref(), Ok(&expected));
-    let semicolons = format!("#[BaseTime: 1800000000];;;\n0,5;1;0,003;{ENCODED}");
-    assert_eq!(read(semicolons.as_bytes()).unwrap(), expected[..1]);
 
     // Each replacement makes the log invalid, and the error must give the location.
     for (from, to, location) in [
@@ -115,6 +106,8 @@ fn logs_from_other_tools_and_spreadsheets_are_read() {
         ("0.500,", "0,500,", "line 4"),
         ("0.500,", "-0.500,", "line 4"),
         ("0.250,", "", "line 5"),
+        (",", ";", "separated by commas"),
+        (",", "\t", "separated by commas"),
     ] {
         let error = read(log.replace(from, to).as_bytes()).unwrap_err().to_string();
         assert!(error.contains(location), "{error}");

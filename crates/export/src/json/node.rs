@@ -8,6 +8,7 @@ use tachometer_engine::Error;
 use tachometer_engine::diagnostics::escape;
 use tachometer_engine::limits::MAX_JSON_COUNT;
 use tachometer_support::input::json::{Document, Json};
+use tachometer_support::input::text::utf8;
 
 use crate::limits::{MAX_JSON_BYTES, MAX_JSON_MEMBERS};
 
@@ -60,7 +61,7 @@ pub fn parse(input: &[u8], what: &'static str) -> Result<Document, Error> {
             format!("the document has {} bytes, but the limit is {MAX_JSON_BYTES}", input.len());
         return Err(unreadable("its end".to_owned(), reason));
     }
-    Document::parse(input).map_err(|error| {
+    Document::parse(&utf8(input)).map_err(|error| {
         unreadable(format!("line {} column {}", error.line, error.column), error.reason)
     })
 }

@@ -49,8 +49,8 @@ impl HdrInterval {
 
     /// Reads all intervals of a log whose values are in `unit`.
     ///
-    /// Times may be whole or fractional seconds. The log may have been saved by an editor or a
-    /// spreadsheet: in UTF-16, with blank lines, or with quoted fields and other separators.
+    /// Times may be whole or fractional seconds. Fields are separated by commas, and blank lines
+    /// are ignored. The log is in UTF-8, or in UTF-16 with a byte order mark.
     ///
     /// # Errors
     /// Returns an error if a line is malformed, or [`HistogramSnapshot::from_hdr_v2`] refuses its
@@ -62,7 +62,7 @@ impl HdrInterval {
         let mut intervals = Vec::new();
         let log = tachometer_support::input::text::utf8(log);
         for (line, number) in String::from_utf8_lossy(&log).lines().zip(1..) {
-            let line = Line::parse(line);
+            let line = Line::parse(line.trim());
             match line.map_err(|reason| unreadable(format!("line {number}"), reason))? {
                 Line::Ignored => {}
                 Line::StartTime(time) => start_time = time,
@@ -144,20 +144,15 @@ enum Line<'a> {
 
 impl<'a> Line<'a> {
     fn parse(line: &'a str) -> Result<Self, String> {
-        let line = unquote(line);
         if let Some(comment) = line.strip_prefix('#') {
             return Self::parse_comment(comment);
         }
-        // Fields are separated by commas, semicolons or tabs. A tag can also contain a semicolon,
-        // but the final Base64 field contains none of these characters. The last of them in the
-        // line is therefore the separator.
-        let separator = line.chars().rfind(|c| matches!(c, ',' | ';' | '\t')).unwrap_or(',');
-        let mut fields = Vec::from_iter(line.split(separator).map(unquote));
-        while fields.pop_if(|field| field.is_empty()).is_some() {}
-        let tag = fields.first().and_then(|field| field.strip_prefix("Tag="));
+        if line.is_empty() || line.starts_with("\"StartTimestamp\"") {
+            return Ok(Line::Ignored);
+        }
+        let fields = Vec::from_iter(line.split(','));
+        let tag = fields[0].strip_prefix("Tag=");
         match fields[usize::from(tag.is_some())..] {
-            [] if tag.is_none() => Ok(Line::Ignored),
-            [first, ..] if first.eq_ignore_ascii_case("StartTimestamp") => Ok(Line::Ignored),
             [start, length, _max, encoded] => {
                 let timestamp = parse_seconds(start)?;
                 let duration = parse_seconds(length)?;
@@ -165,7 +160,7 @@ impl<'a> Line<'a> {
             }
             _ => Err(
                 "the line is not a complete interval or a comment; expected a start, a length, \
-                      a maximum and a histogram, or `#` at the beginning"
+                      a maximum and a histogram, separated by commas, or `#` at the beginning"
                     .to_owned(),
             ),
         }
@@ -187,16 +182,9 @@ impl<'a> Line<'a> {
     }
 }
 
-/// Removes surrounding quotes and spaces, and any byte order mark that was left by concatenating
-/// files.
-fn unquote(text: &str) -> &str {
-    text.trim_matches(|c: char| c.is_whitespace() || matches!(c, '"' | '\u{feff}'))
-}
-
-/// Parses seconds with an optional fraction, exactly. An exponent is refused, because a spreadsheet
-/// that writes an exponent has already rounded the time.
+/// Parses seconds with an optional fraction, exactly.
 fn parse_seconds(text: &str) -> Result<Duration, String> {
-    let (whole, fraction) = text.split_once(['.', ',']).unwrap_or((text, ""));
+    let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
     let whole = match whole.parse() {
         Ok(whole) if fraction.bytes().all(|byte| byte.is_ascii_digit()) => whole,
         _ => {

@@ -12,7 +12,6 @@ use std::sync::Arc;
 use tachometer_engine::Snapshot;
 use tachometer_export::fields::Fields;
 use tachometer_export::{OtlpEncoder, OtlpRequests};
-use tachometer_support::input::text::utf8;
 
 /// The OTLP push protocol, which encodes each snapshot as an `ExportMetricsServiceRequest`.
 ///
@@ -172,7 +171,7 @@ fn parse_protobuf(body: &[u8]) -> Option<(u64, String)> {
 
 /// Like [`parse_protobuf`], but for a JSON response.
 fn parse_json(body: &[u8]) -> Option<(u64, String)> {
-    let response: Json = serde_json::from_slice(&utf8(body)).ok()?;
+    let response: Json = serde_json::from_slice(body).ok()?;
     // `null` is equivalent to a missing field.
     let partial = response.get("partialSuccess").filter(|partial| !partial.is_null())?;
     // Protobuf's JSON mapping writes 64-bit integers as strings, but parsers must also accept

@@ -136,12 +136,7 @@ impl Server {
         if status != 200 {
             body = response.redactor().redact(&String::from_utf8_lossy(&body)).into_bytes();
         }
-        // Strip a byte order mark. It is invalid in JSON, and the body may be forwarded to clients.
-        Ok((
-            status,
-            body.strip_prefix("\u{feff}".as_bytes()).map(<[u8]>::to_vec).unwrap_or(body),
-            wait,
-        ))
+        Ok((status, body, wait))
     }
 
     pub(super) fn malformed(&self, reason: impl Into<String>) -> BackendError {

@@ -11,6 +11,7 @@ use tachometer_engine::Error;
 use tachometer_engine::limits::MAX_LABELS;
 use tachometer_support::input::Allowance;
 use tachometer_support::input::json::{Document, Json, Value};
+use tachometer_support::input::text::utf8;
 
 /// A mapping from the fields of a JSON document to metrics.
 ///
@@ -196,7 +197,7 @@ impl Mapping {
         input: &[u8],
         limits: Option<&PollLimits>,
     ) -> Result<Samples, SourceError> {
-        let document = Document::parse(input).map_err(|error| SourceError::Malformed {
+        let document = Document::parse(&utf8(input)).map_err(|error| SourceError::Malformed {
             line: Some(error.line),
             reason: format!("column {}: invalid JSON: {}", error.column, error.reason),
         })?;

@@ -252,7 +252,7 @@ fn byte_order_marks_and_line_endings_are_accepted() {
         ["\u{feff}", exposition].concat().into_bytes(),
         bytes(b"\xff\xfe", u16::to_le_bytes),
         bytes(b"\xfe\xff", u16::to_be_bytes),
-        exposition.replace("\r\n", "\r").into_bytes(),
+        exposition.trim_end().into(),
     ] {
         assert_eq!(Samples::parse(PageFormat::Text, &contents), parse_text(exposition));
     }

@@ -1,5 +1,4 @@
-//! Decodes text files, which may have a byte order mark, be in UTF-16, or use any system's line
-//! endings. Also truncates and hashes strings.
+//! Decodes text files, which may have a byte order mark, and truncates strings.
 
 use std::borrow::Cow;
 
@@ -31,39 +30,16 @@ pub fn decoded(bytes: &[u8]) -> Result<String, String> {
     })
 }
 
-/// Converts text to UTF-8 according to its byte order mark, and removes the mark. If the text has
-/// no `\n`, each `\r` is taken as a line ending and replaced by `\n`.
+/// Converts the contents of a file to UTF-8 according to their byte order mark, and removes the
+/// mark. Windows PowerShell redirects output to files in UTF-16.
 ///
 /// Text without a UTF-16 mark is not validated, so the result may be invalid UTF-8.
 pub fn utf8(bytes: &[u8]) -> Cow<'_, [u8]> {
-    let utf16 = |decode: fn([u8; 2]) -> u16, bytes: &[u8]| {
-        let units: Vec<u16> =
-            bytes.chunks(2).map(|pair| decode([pair[0], *pair.get(1).unwrap_or(&0)])).collect();
-        Cow::Owned(String::from_utf16_lossy(&units).into_bytes())
+    let (text, to_unit): (_, fn([u8; 2]) -> u16) = match bytes {
+        [0xFF, 0xFE, text @ ..] => (text, u16::from_le_bytes),
+        [0xFE, 0xFF, text @ ..] => (text, u16::from_be_bytes),
+        [0xEF, 0xBB, 0xBF, text @ ..] | text => return Cow::Borrowed(text),
     };
-    let text = match bytes {
-        [0xEF, 0xBB, 0xBF, text @ ..] => Cow::Borrowed(text),
-        [0xFF, 0xFE, text @ ..] if !text.is_empty() => utf16(u16::from_le_bytes, text),
-        [0xFE, 0xFF, text @ ..] if !text.is_empty() => utf16(u16::from_be_bytes, text),
-        text => Cow::Borrowed(text),
-    };
-    if text.contains(&b'\n') || !text.contains(&b'\r') {
-        text
-    } else {
-        text.iter().map(|&byte| if byte == b'\r' { b'\n' } else { byte }).collect()
-    }
-}
-
-/// Finds the first typographic quote or space, and returns its line number and the character. Word
-/// processors substitute such characters for the ASCII ones.
-pub fn find_typographic_char(text: &str) -> Option<(usize, char)> {
-    // No-break, zero-width and narrow no-break spaces, followed by curly quotes.
-    const TYPOGRAPHIC: [char; 8] = [
-        '\u{a0}', '\u{200b}', '\u{202f}', '\u{2018}', '\u{2019}', '\u{201c}', '\u{201d}',
-        '\u{201e}',
-    ];
-    let mut lines = text.lines().zip(1..);
-    lines.find_map(|(line, line_number)| {
-        Some((line_number, line.chars().find(|c| TYPOGRAPHIC.contains(c))?))
-    })
+    let units = text.chunks(2).map(|pair| to_unit([pair[0], *pair.get(1).unwrap_or(&0)]));
+    Cow::Owned(String::from_utf16_lossy(&Vec::from_iter(units)).into_bytes())
 }

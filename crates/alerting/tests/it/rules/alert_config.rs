@@ -363,13 +363,17 @@ fn spans_are_parsed_and_formatted() {
     for text in ["90 s", "1m30s", "1m 30s", "1.5min", "90S", " 90 seconds "] {
         assert_eq!(text.parse::<Span>().unwrap().0, Duration::from_secs(90), "{text}");
     }
+    for (text, days) in [("2w", 14), ("1y", 365), ("1d 24h", 2), ("90 days", 90)] {
+        assert_eq!(text.parse(), Ok(Span::from_secs(days * 86_400)), "{text}");
+    }
     let error = "5M".parse::<Span>().unwrap_err();
     assert!(error.contains("minutes or months") && error.contains("5m"), "{error}");
 }
 
 #[test]
 fn an_invalid_span_is_rejected_with_an_example() {
-    for text in ["", "5", "s", "-5s", "5 parsecs", "1e3s", "99999999999d", "5s5", "..s", "NaNs"] {
+    let invalid = ["", "5", "s", "-5s", "5 parsecs", "1e3s", "99999999999d", "5s5", "..s", "NaNs"];
+    for text in invalid.into_iter().chain(["1,500ms", "1 30m", "1:30", "5s ago", "1.5d", "600y"]) {
         let error = text.parse::<Span>().unwrap_err();
         assert!(error.contains("\"500ms\""), "{text}: {error}");
     }

@@ -80,12 +80,12 @@ pub struct Items<'a>(&'a [u8]);
 pub struct Object<'a>(&'a [u8]);
 
 impl Document {
-    /// Parses `text`, which may have a byte order mark.
+    /// Parses `text`, which must be plain UTF-8.
     ///
     /// # Errors
     /// Returns an error if `text` is not JSON, or is nested more than 128 levels deep.
     pub fn parse(text: &[u8]) -> Result<Document, SyntaxError> {
-        build::document(&crate::input::text::utf8(text)).map_err(|error| {
+        build::document(text).map_err(|error| {
             let message = error.to_string();
             let reason = message.rsplit_once(" at line ").map_or(&*message, |(reason, _)| reason);
             SyntaxError { line: error.line(), column: error.column(), reason: reason.to_owned() }
@@ -323,7 +323,7 @@ mod tests {
 
     #[test]
     fn errors_have_a_position() {
-        let error = Document::parse(b"\xEF\xBB\xBF[1,\r\n2] x").unwrap_err();
+        let error = Document::parse(b"[1,\r\n2] x").unwrap_err();
         assert_eq!(error.to_string(), "trailing characters at line 2 column 4");
         let error = Document::parse("[".repeat(100_000).as_bytes()).unwrap_err();
         assert_eq!(error.reason, "recursion limit exceeded");
