@@ -6,9 +6,9 @@
 //! | value | bytes after the tag |
 //! |---|---|
 //! | `null`, `true`, `false` | none |
-//! | integer | its magnitude as a LEB128 number |
+//! | integer | its magnitude as a varint |
 //! | float | 8, little-endian |
-//! | string | its length as a LEB128 number, then UTF-8 |
+//! | string | its length as a varint, then UTF-8 |
 //! | array, object | the length of the content as 4 bytes, then the items, or alternating keys and values |
 //!
 //! Skipping a value takes constant time, so a lookup is linear in the number of siblings. As with
@@ -80,12 +80,12 @@ pub struct Items<'a>(&'a [u8]);
 pub struct Object<'a>(&'a [u8]);
 
 impl Document {
-    /// Parses `text`, which may have a byte order mark.
+    /// Parses `text`, which must be plain UTF-8.
     ///
     /// # Errors
     /// Returns an error if `text` is not JSON, or is nested more than 128 levels deep.
     pub fn parse(text: &[u8]) -> Result<Document, SyntaxError> {
-        build::document(&crate::input::text::utf8(text)).map_err(|error| {
+        build::document(text).map_err(|error| {
             let message = error.to_string();
             let reason = message.rsplit_once(" at line ").map_or(&*message, |(reason, _)| reason);
             SyntaxError { line: error.line(), column: error.column(), reason: reason.to_owned() }
@@ -118,8 +118,8 @@ impl<'a> Json<'a> {
         match self.0[0] {
             NULL => Value::Null,
             tag @ (FALSE | TRUE) => Value::Bool(tag == TRUE),
-            UNSIGNED => Value::Number(read_leb128(rest).0.into()),
-            NEGATIVE => Value::Number((read_leb128(rest).0 as i64).wrapping_neg().into()),
+            UNSIGNED => Value::Number(read_varint(rest).0.into()),
+            NEGATIVE => Value::Number((read_varint(rest).0 as i64).wrapping_neg().into()),
             FLOAT => {
                 let float = f64::from_le_bytes(*rest.first_chunk().expect("a float has 8 bytes"));
                 Number::from_f64(float).map_or(Value::Null, Value::Number)
@@ -177,7 +177,7 @@ impl<'a> Json<'a> {
     /// Returns the UTF-8 bytes of a string value.
     fn string_bytes(self) -> &'a [u8] {
         let rest = &self.0[1..];
-        &rest[read_leb128(rest).1..]
+        &rest[read_varint(rest).1..]
     }
 }
 
@@ -188,10 +188,10 @@ impl<'a> Iterator for Items<'a> {
         let (&tag, rest) = self.0.split_first()?;
         let length = match tag {
             NULL | FALSE | TRUE => 0,
-            UNSIGNED | NEGATIVE => read_leb128(rest).1,
+            UNSIGNED | NEGATIVE => read_varint(rest).1,
             FLOAT => 8,
             STRING => {
-                let (length, prefix_bytes) = read_leb128(rest);
+                let (length, prefix_bytes) = read_varint(rest);
                 prefix_bytes + length as usize
             }
             _ => {
@@ -274,17 +274,11 @@ impl fmt::Display for Json<'_> {
     }
 }
 
-/// Decodes the LEB128 integer at the start of `bytes`. Returns its value and its length in bytes.
-fn read_leb128(bytes: &[u8]) -> (u64, usize) {
-    let (mut value, mut length) = (0, 0);
-    loop {
-        let byte = bytes[length];
-        value |= u64::from(byte & 0x7f) << (7 * length);
-        length += 1;
-        if byte < 0x80 {
-            return (value, length);
-        }
-    }
+/// Decodes the varint at the start of `bytes`. Returns its value and its length in bytes.
+fn read_varint(bytes: &[u8]) -> (u64, usize) {
+    let mut rest = bytes;
+    let value = crate::varint::take(&mut rest).expect("a document has only valid varints");
+    (value, bytes.len() - rest.len())
 }
 
 #[cfg(test)]
@@ -329,7 +323,7 @@ mod tests {
 
     #[test]
     fn errors_have_a_position() {
-        let error = Document::parse(b"\xEF\xBB\xBF[1,\r\n2] x").unwrap_err();
+        let error = Document::parse(b"[1,\r\n2] x").unwrap_err();
         assert_eq!(error.to_string(), "trailing characters at line 2 column 4");
         let error = Document::parse("[".repeat(100_000).as_bytes()).unwrap_err();
         assert_eq!(error.reason, "recursion limit exceeded");
