@@ -61,7 +61,7 @@
 //! | Updates that belong together | [`group`], [`Group`], [`Straggler`] |
 //! | Bundles of metrics, panels and alerts | [`bundle!`], [`Unregister`], [`declare`], [`catalogue`] |
 //! | Registries | [`RegistrySettings`], [`WeakRegistry`], [`Collector`], [`Collection`], [`Rejected`], [`Error`] |
-//! | Settings and limits | [`EngineBuilder`], [`Peaks`], [`Worst`], [`Budget`], [`ProcessSettings`], [`barrier_mode`], [`Mode`], [`limits`] |
+//! | Settings and limits | [`EngineBuilder`], [`Peaks`], [`Budget`], [`ProcessSettings`], [`barrier_mode`], [`Mode`], [`limits`] |
 //! | Contents of a snapshot | [`SeriesView`], [`Value`], [`Definition`], [`Kind`], [`HistogramSnapshot`], [`ExplicitBuckets`], [`Exemplar`], [`Delta`] |
 //! | Formats for scraping | [`TextEncoder`], [`OpenMetricsEncoder`], [`ProtobufEncoder`], [`ClientLibrary`] |
 //! | Other formats | [`OtlpEncoder`], [`Temporality`], [`StatsdEncoder`], [`GraphiteEncoder`], [`InfluxEncoder`], [`CsvEncoder`], [`Encoder`], [`Sink`], [`Datagrams`] |
@@ -74,6 +74,7 @@
 //! | Structs of metrics | `derive` | `Metrics`, `global!`, `Global`, `#[derive(Labels)]` |
 //! | Starting with options | `start`, `config` | `MonitorBuilder`, `start_from_file`, `StartError`, `config` |
 //! | Serving HTTP | `http` | `Listener`, `ListenerBuilder`, `serve` |
+//! | Exporting fewer series | `sums` | `Worst`, and the filters and sums of `ListenerBuilder` |
 //! | History and PromQL | `history`, `promql` | `History`, `history`, `query` |
 //! | Alerts and health | `rules`, `notify`, `health` | `rules`, `notify`, `Health`, `health` |
 //! | Pushing | `push`, `remote-write` | `Pusher`, `Target`, `push`, `RemoteWrite…` |
@@ -265,6 +266,9 @@ pub use tachometer_engine::__derive;
 #[cfg(feature = "json")]
 #[doc(inline)]
 pub use tachometer_engine::HdrInterval;
+#[cfg(feature = "sums")]
+#[doc(inline)]
+pub use tachometer_engine::Worst;
 #[doc(inline)]
 pub use tachometer_engine::{
     Buckets, Budget, Clock, Collection, Collector, Combine, Counter, CounterRef, Definition, Delta,
@@ -275,7 +279,7 @@ pub use tachometer_engine::{
     Peaks, Precision, ProcessSettings, Registry, RegistrySettings, Rejected, SampledTimer, Sampler,
     SeriesView, SlowOperation, Snapshot, StageTimer, Stages, Stamp, StateSet, Stopwatch, Straggler,
     Summary, SummarySettings, TimerClock, Timing, Unit, Unregister, UpDownCounter,
-    UpDownCounterRef, Value, WeakRegistry, Worst, barrier_mode, bundle, exponential_buckets, group,
+    UpDownCounterRef, Value, WeakRegistry, barrier_mode, bundle, exponential_buckets, group,
     labels, linear_buckets, powf_buckets, prepare_thread,
 };
 #[cfg(feature = "derive")]

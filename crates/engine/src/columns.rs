@@ -7,8 +7,9 @@
 //! A [`Cursor`] remembers the last snapshot that a reader has processed, and reports which series
 //! have started, changed, reset or ended since then.
 //!
-//! [`Parts`], [`HistogramCells`] and [`BucketDelta`] give access to histogram buckets. With the feature
-//! `sums`, `SnapshotPreparer` and `LabelSums` derive snapshots that have a different set of series.
+//! [`Parts`], [`HistogramCells`] and [`BucketDelta`] give access to histogram buckets. With the features
+//! `outgoing` and `sums`, `SnapshotPreparer` and `LabelSums` derive snapshots that have a different set
+//! of series.
 
 #[cfg(feature = "sums")]
 pub use crate::sums::{
@@ -38,6 +39,6 @@ pub use tachometer_model::snapshot::histogram::parts::octaves_of;
 pub use tachometer_model::snapshot::histogram::parts::{
     HistogramCells, Parts, Sums, bucket_count_of, bucket_range,
 };
-#[cfg(feature = "sums")]
+#[cfg(feature = "outgoing")]
 pub use tachometer_model::snapshot::outgoing::{RemovedSeries, SnapshotPreparer};
 pub use tachometer_model::snapshot::slow::{SlowOperationParts, StagedMetric};

@@ -22,7 +22,8 @@
 
 #![deny(unsafe_code)]
 #![warn(missing_docs)]
-// The lower layers have parts that only these features use. Unused code is not compiled.
+// The modules of these features call some 35 private items of the lower layers. A `cfg` on each item
+// would save no build time, because the compiler generates no code for an unused one.
 #![cfg_attr(
     not(all(feature = "derive", feature = "standalone", feature = "sums")),
     allow(dead_code)
@@ -55,6 +56,7 @@ pub mod standalone;
 #[cfg(feature = "sums")]
 mod sums;
 mod time;
+#[cfg(feature = "sums")]
 mod worst;
 
 use tachometer_model::logging;
@@ -99,6 +101,7 @@ pub use crate::registry::{Collector, Registry, RegistrySettings, Rejected, WeakR
 pub use crate::time::clock::Stamp;
 pub use crate::time::engine_clock::{Clock, ManualClock, Moment};
 pub use crate::time::timer_clock::TimerClock;
+#[cfg(feature = "sums")]
 pub use crate::worst::Worst;
 pub use tachometer_kernel::cut::Exemplar;
 pub use tachometer_kernel::sync::barrier::Mode;

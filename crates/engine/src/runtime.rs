@@ -16,6 +16,7 @@ pub use crate::peaks::configure_peaks;
 pub use crate::registry::{is_registered, registry_age, registry_id};
 pub use crate::time::clock::drop_counter;
 pub use crate::time::engine_clock::{SystemClock, unix_now};
+#[cfg(feature = "sums")]
 pub use crate::worst::{
     ActiveAlerts, DEFAULT_WORST_HANDOVER, DEFAULT_WORST_HOLD, Urgency, configure_worst,
 };

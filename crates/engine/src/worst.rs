@@ -17,11 +17,9 @@ pub const DEFAULT_WORST_HOLD: Duration = Duration::from_secs(5 * 60);
 pub const DEFAULT_WORST_HANDOVER: Duration = Duration::from_secs(30);
 /// The label that only the series of the remainder have.
 pub(crate) const REMAINDER_LABEL: &str = "remainder";
-/// The label value that stands for everything in the remainder.
-pub const REMAINDER_VALUE: &str = "(other)";
 
 /// Exports only the worst values of a label, such as the ten slowest of 10,000 Raft groups, and
-/// combines the others into a remainder.
+/// combines the others into a remainder. Requires the `sums` feature.
 ///
 /// Pass it to [`EngineBuilder::export_worst`](crate::EngineBuilder::export_worst). It applies to
 /// `/metrics` and to push targets. Snapshots, the history, rules and queries keep every series.
@@ -230,7 +228,9 @@ pub fn configure_worst(worst: Option<Worst>) {
     *CONFIGURED.lock() = worst;
 }
 
-/// Returns the setting of [`configure_worst`].
-pub(crate) fn configured_worst() -> Option<Worst> {
-    CONFIGURED.lock().clone()
+/// Returns the setting of [`configure_worst`], or else an engine's `own`, if it is valid.
+pub(crate) fn effective_worst(own: Option<Worst>) -> Result<Option<Worst>, Error> {
+    let worst = CONFIGURED.lock().clone().or(own);
+    worst.as_ref().map_or(Ok(()), check_worst)?;
+    Ok(worst)
 }

@@ -58,7 +58,7 @@ pub fn router(engine: &Engine) -> Result<Router, Error> {
 
 impl ListenerBuilder {
     /// Like [`router`], but uses this builder's prefix, formats, credentials, allow list, names and
-    /// [sums over labels](ListenerBuilder::sum_over).
+    /// sums over labels.
     ///
     /// Connection settings (limits and TLS) do not apply. Configure them in the
     /// application's server.

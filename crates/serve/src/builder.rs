@@ -3,7 +3,8 @@
 mod bind;
 pub mod configure;
 mod endpoints;
-mod filter;
+#[cfg(feature = "sums")]
+pub(crate) mod filter;
 
 #[cfg(doc)]
 use super::Listener;
@@ -18,8 +19,7 @@ use std::path::Path;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
-use tachometer_engine::naming::{check_label_name, check_pattern};
-use tachometer_engine::{Error, Kind};
+use tachometer_engine::Error;
 use tachometer_export::{ClientLibrary, Encoder};
 use tachometer_net::secret::{Credential, Secret, encode_basic_credentials};
 
@@ -113,55 +113,6 @@ impl ListenerBuilder {
     ) -> Self {
         let result = self.config.formats.add(media_type, move || FormatEncoder::Custom(encoder()));
         self.keep_first_error(result)
-    }
-
-    /// Sums the counters and histograms of `metrics` over `label` in `/metrics`, like PromQL's
-    /// `sum without (label)`. Each entry is a metric name, or a prefix followed by `*`. Can be
-    /// called multiple times.
-    ///
-    /// Gauges, up-down counters, summaries and scraped `le` buckets keep the label. A sum includes
-    /// the final values of series that have ended, so it does not fall when a scope is
-    /// unregistered. A scrape's filters, such as `name[]`, select among the summed series. The
-    /// history, rules, queries and push targets still see the individual series.
-    ///
-    /// ```
-    /// use tachometer::{Engine, Listener, Registry};
-    /// let registry = Registry::new();
-    /// for group in ["a", "b"] {
-    ///     registry.scope([("group", group)])?.counter("raft_commits_total", "Commits.")?.add(2);
-    /// }
-    /// let engine = Engine::builder().registry(&registry).start()?;
-    /// let responder = Listener::builder().sum_over("group", ["raft_*"]).responder(&engine)?;
-    /// let response = responder.respond("GET", "/metrics?name[]=raft_commits_total", []);
-    /// assert!(response.body().ends_with(b"\nraft_commits_total 4\n"));
-    /// # Ok::<(), tachometer::Error>(())
-    /// ```
-    pub fn sum_over(
-        mut self,
-        label: &str,
-        metrics: impl IntoIterator<Item = impl AsRef<str>>,
-    ) -> Self {
-        // Check the label by the rules for histograms, which also reserve `le`.
-        let mut problem =
-            check_label_name(label, Kind::Histogram).err().map(|reason| reason.to_string());
-        let mut is_empty = true;
-        for pattern in metrics {
-            let pattern = pattern.as_ref();
-            if check_pattern(pattern).is_err() {
-                problem.get_or_insert(format!(
-                    "{pattern:?} is neither a metric name nor a prefix followed by '*', such as \
-                     raft_*"
-                ));
-            }
-            self.config.sum_over.add(label, pattern);
-            is_empty = false;
-        }
-
-        if is_empty {
-            problem.get_or_insert(format!("no metrics are given for {label:?}; use \"*\" for all"));
-        }
-        let Some(reason) = problem else { return self };
-        self.keep_first_error(Err(Error::InvalidSetting { setting: "sum_over", reason }))
     }
 
     tachometer_engine::setters! {

@@ -17,6 +17,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::Error;
+#[cfg(feature = "sums")]
 use tachometer_engine::columns::{Filter, SumOver};
 
 /// The settings that determine how requests are answered.
@@ -26,8 +27,10 @@ pub(super) struct Config {
     pub(super) prefix: String,
     pub(super) formats: Formats,
     /// The labels over which series are summed before a scrape is encoded.
+    #[cfg(feature = "sums")]
     pub(super) sum_over: SumOver,
     /// The series and labels that a scrape omits.
+    #[cfg(feature = "sums")]
     pub(super) filter: Filter,
     pub(super) auth: Auth,
     pub(super) access: Access,

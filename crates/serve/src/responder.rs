@@ -18,7 +18,7 @@ use tachometer_engine::{Engine, Error};
 /// Requires the `http` feature.
 ///
 /// Clones share the same state. The listener settings that do not concern connections also apply to
-/// a responder: the prefix, formats, [sums over labels](ListenerBuilder::sum_over) and credentials.
+/// a responder: the prefix, formats, sums over labels and credentials.
 ///
 /// Without credentials, a responder serves every route that the application passes to it. To serve
 /// a network as safely as a listener does, call [`Responder::for_peer`] for each connection.

@@ -26,8 +26,10 @@ use std::sync::{Arc, Weak};
 use std::time::Instant;
 use stream::StreamSource;
 use tachometer_engine::Snapshot;
+#[cfg(feature = "sums")]
+use tachometer_engine::columns::LabelSums;
 use tachometer_engine::columns::{
-    HistogramExt as _, LabelSums, RemovedSeries, SeriesLayout, SnapshotExt as _, SnapshotPreparer,
+    HistogramExt as _, RemovedSeries, SeriesLayout, SnapshotExt as _, SnapshotPreparer,
 };
 use tachometer_engine::resources::{Cache, register_cache};
 use tachometer_engine::runtime::EngineHandle;
@@ -124,6 +126,7 @@ pub(super) struct ScrapeRenderer {
     /// so they are not in the cache.
     custom_encoders: HashMap<usize, ChargedEncoder>,
     /// Omits and sums series as the listener's settings specify, if they change any.
+    #[cfg(feature = "sums")]
     sums: Option<LabelSums>,
     cache: Arc<ScrapeCache>,
     /// The last streamed response for each format and coding.
@@ -174,16 +177,16 @@ impl Cache for ScrapeCache {
 }
 
 impl ScrapeRenderer {
+    #[cfg_attr(not(feature = "sums"), expect(unused_variables))]
     pub(super) fn new(engine: &EngineHandle, config: &Config) -> ScrapeRenderer {
         let cache = Arc::<ScrapeCache>::default();
         register_cache(Arc::<ScrapeCache>::downgrade(&cache));
-        let filter =
-            config.filter.clone().for_export(format!("{}/metrics", config.prefix), Vec::new());
         ScrapeRenderer {
             formats: config.formats.clone(),
             preparer: SnapshotPreparer::default(),
             custom_encoders: HashMap::new(),
-            sums: LabelSums::with_filter(engine, &config.sum_over, filter),
+            #[cfg(feature = "sums")]
+            sums: config.label_sums(engine),
             cache,
             streams: HashMap::new(),
             values_charge: (0, Weak::new()),
@@ -198,10 +201,9 @@ impl ScrapeRenderer {
         input: &TimedSnapshot,
         key: &ScrapeKey,
     ) -> Result<Scrape, ScrapeError> {
-        let snapshot = match &mut self.sums {
-            Some(sums) => sums.combine(&input.snapshot),
-            None => input.snapshot.clone(),
-        };
+        let snapshot = input.snapshot.clone();
+        #[cfg(feature = "sums")]
+        let snapshot = self.sums.as_mut().map(|sums| sums.combine(&snapshot)).unwrap_or(snapshot);
         let is_cacheable = key.options.filter.is_empty();
         if is_cacheable
             && let Some(cached) = self.cache.responses.lock().get(&(key.format, key.coding))

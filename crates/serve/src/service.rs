@@ -11,7 +11,7 @@ use crate::request::Route;
 use crate::scrape::{
     Scrape, ScrapeBody, ScrapeError, ScrapeKey, ScrapeRenderer, ScrapeStream, TimedSnapshot,
 };
-use crate::{configure, health, json, stats};
+use crate::{health, json, stats};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
@@ -31,8 +31,10 @@ pub(crate) struct Service {
 
 impl Service {
     pub(crate) fn new(engine: &Engine, builder: ListenerBuilder) -> Result<Service, Error> {
+        #[cfg_attr(not(feature = "sums"), expect(unused_mut))]
         let mut config = builder.config;
-        configure::add_process_settings(&mut config);
+        #[cfg(feature = "sums")]
+        crate::builder::filter::add_process_settings(&mut config);
         // The links in notifications use this name.
         #[cfg(feature = "promql")]
         config.access.hosts.push(tachometer_net::identity::hostname().to_ascii_lowercase());

@@ -29,7 +29,7 @@
 //! quorum and for failing or slow writes and reads. The Raft adapters record all three bundles.
 //! [`RaftGroupsMetrics`] counts the groups of a node that share their series.
 //!
-//! With thousands of groups, [`Worst::new("group", 10)`](tachometer_engine::Worst) exports only ten
+//! With thousands of groups, `Worst::new("group", 10)` exports only ten
 //! groups, and combines all other groups into one remainder. `Worst` first selects the groups
 //! that have an alert, and then the groups with the slowest commits.
 //!

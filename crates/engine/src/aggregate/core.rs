@@ -24,6 +24,7 @@ use crate::peaks::HistogramPeaks;
 use crate::registry::Registry;
 use crate::time::clock;
 use crate::time::engine_clock::{Clock, EngineClock, ManualClock, Moment};
+#[cfg(feature = "sums")]
 use crate::worst::{ActiveAlerts, Worst};
 use crate::{Error, Gauge, Snapshot};
 use std::sync::atomic::{AtomicBool, AtomicU64};
@@ -59,8 +60,10 @@ pub(super) struct Core {
     pub(super) publisher: Arc<Publisher<Snapshot>>,
     pub(super) subscribers: Subscribers,
     /// The setting of [`export_worst`](crate::EngineBuilder::export_worst).
+    #[cfg(feature = "sums")]
     pub(super) worst: Option<Arc<Worst>>,
     /// The sources of the alerts that `worst` uses to rank label values.
+    #[cfg(feature = "sums")]
     pub(super) alert_sources: Mutex<Vec<Weak<dyn ActiveAlerts>>>,
     state: Mutex<State>,
     /// The number of snapshots whose cut has started.
@@ -162,7 +165,9 @@ impl Core {
             fork_generation: locks::forks(),
             publisher: Arc::new(Publisher::new(Arc::new(Snapshot::none(Moment::default())))),
             subscribers: Subscribers::default(),
+            #[cfg(feature = "sums")]
             worst: None,
+            #[cfg(feature = "sums")]
             alert_sources: Mutex::default(),
             state: Mutex::new(State {
                 builder,

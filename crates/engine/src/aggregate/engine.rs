@@ -9,7 +9,8 @@ use crate::logging::{flush_queue, wait_for_logger};
 use crate::peaks::{HistogramPeaks, Peaks, check_peaks, with_configured_peaks};
 use crate::registry::{Registry, checked_labels};
 use crate::time::engine_clock::ManualClock;
-use crate::worst::{Worst, check_worst, configured_worst};
+#[cfg(feature = "sums")]
+use crate::worst::{Worst, effective_worst};
 use crate::{Error, Kind, Snapshot};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -55,6 +56,7 @@ pub struct EngineBuilder {
     labels: Vec<(String, String)>,
     clock: Option<ManualClock>,
     own_metrics: Option<bool>,
+    #[cfg(feature = "sums")]
     worst: Option<Worst>,
     peaks: Peaks,
 }
@@ -69,6 +71,7 @@ impl Engine {
             labels: Vec::new(),
             clock: None,
             own_metrics: None,
+            #[cfg(feature = "sums")]
             worst: None,
             peaks: Peaks::new(),
         }
@@ -233,6 +236,8 @@ impl EngineBuilder {
 
     /// Limits `/metrics` and pushes to the [worst](Worst) values of a label, plus a remainder that
     /// combines the other values. A `[worst]` section in the configuration takes precedence.
+    /// Requires the `sums` feature.
+    #[cfg(feature = "sums")]
     pub fn export_worst(mut self, worst: Worst) -> Self {
         self.worst = Some(worst);
         self
@@ -250,17 +255,18 @@ impl EngineBuilder {
         }
         // Constant labels apply to histograms too, so the label name `le` must be refused.
         let constant_labels = checked_labels(self.labels, Kind::Histogram)?;
-        let worst = configured_worst().or(self.worst);
-        if let Some(worst) = &worst {
-            check_worst(worst)?;
-        }
+        #[cfg(feature = "sums")]
+        let worst = effective_worst(self.worst)?;
         let peaks = with_configured_peaks(self.peaks);
         check_peaks(&peaks)?;
 
         let is_manual = self.clock.is_some();
         let mut core =
             Core::new(self.registry, self.interval, self.cut_timeout, constant_labels, self.clock)?;
-        core.worst = worst.map(Arc::new);
+        #[cfg(feature = "sums")]
+        {
+            core.worst = worst.map(Arc::new);
+        }
         core.with_peaks(|current| *current = HistogramPeaks::new(peaks, &core.registry));
         if self.own_metrics.unwrap_or(!is_manual) {
             core.self_metrics = Some(SelfMetrics::register(&core.registry)?);

@@ -7,6 +7,7 @@ use super::subscribe::Subscriber;
 use crate::degraded::{Condition, Conditions, Degradation, Part};
 use crate::limits::DEFAULT_INTERVAL;
 use crate::time::engine_clock::{Clock, EngineClock, Moment};
+#[cfg(feature = "sums")]
 use crate::worst::{ActiveAlerts, Worst};
 use crate::{Engine, Registry, Snapshot};
 use std::sync::{Arc, Weak};
@@ -155,26 +156,6 @@ impl EngineHandle {
         self.core.upgrade().map(|core| core.registry.clone())
     }
 
-    /// Returns the setting of [`export_worst`](crate::EngineBuilder::export_worst).
-    pub(crate) fn worst(&self) -> Option<Arc<Worst>> {
-        self.core.upgrade()?.worst.clone()
-    }
-
-    /// Adds a source of alerts that [`Worst`] uses to rank label values, such as Raft groups. The
-    /// engine uses the source until the source is dropped.
-    pub fn rank_by_alerts(&self, alerts: Weak<dyn ActiveAlerts>) {
-        if let Some(core) = self.core.upgrade() {
-            let mut sources = core.alert_sources.lock();
-            sources.retain(|source| source.strong_count() > 0);
-            sources.push(alerts);
-        }
-    }
-
-    pub(crate) fn active_alerts(&self) -> Vec<Arc<dyn ActiveAlerts>> {
-        let Some(core) = self.core.upgrade() else { return Vec::new() };
-        core.alert_sources.lock().iter().filter_map(Weak::upgrade).collect()
-    }
-
     /// Lengthens the [window of peaks](crate::Peaks::window) to at least `window`.
     pub fn keep_peaks_for(&self, window: Duration) {
         if let Some(core) = self.core.upgrade() {
@@ -220,5 +201,28 @@ impl EngineHandle {
     /// Returns `true` if the value at the address `subscriber` is subscribed to this engine.
     pub fn has_subscriber(&self, subscriber: *const ()) -> bool {
         self.core.upgrade().is_some_and(|core| core.subscribers.has(subscriber))
+    }
+}
+
+#[cfg(feature = "sums")]
+impl EngineHandle {
+    /// Returns the setting of [`export_worst`](crate::EngineBuilder::export_worst).
+    pub(crate) fn worst(&self) -> Option<Arc<Worst>> {
+        self.core.upgrade()?.worst.clone()
+    }
+
+    /// Adds a source of alerts that [`Worst`] uses to rank label values, such as Raft groups. The
+    /// engine uses the source until the source is dropped.
+    pub fn rank_by_alerts(&self, alerts: Weak<dyn ActiveAlerts>) {
+        if let Some(core) = self.core.upgrade() {
+            let mut sources = core.alert_sources.lock();
+            sources.retain(|source| source.strong_count() > 0);
+            sources.push(alerts);
+        }
+    }
+
+    pub(crate) fn active_alerts(&self) -> Vec<Arc<dyn ActiveAlerts>> {
+        let Some(core) = self.core.upgrade() else { return Vec::new() };
+        core.alert_sources.lock().iter().filter_map(Weak::upgrade).collect()
     }
 }

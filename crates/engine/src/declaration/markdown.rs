@@ -1,7 +1,5 @@
 //! Generates a bundle's Markdown documentation.
 
-// The functions are `#[inline]` so that only a crate that writes such pages compiles them.
-
 use super::alert::{Alert, Condition};
 use super::bundle::Bundle;
 use super::panel::{Panel, PanelKind, PanelUnit, default_panel};
@@ -13,7 +11,7 @@ use tachometer_model::{Kind, Unit};
 const RATE_WINDOW: &str = "1m";
 
 impl Bundle {
-    /// Returns the bundle's documentation page in Markdown.
+    /// Returns the bundle's documentation page in Markdown. Requires the `generate` feature.
     ///
     /// The page lists every series with its type, unit, labels, question and panels, and every
     /// alert with its recommended action. The pages of the built-in bundles are in
@@ -31,7 +29,6 @@ impl Bundle {
     /// assert!(page.starts_with("# Mill\n\nWhat a mill records.\n"));
     /// assert!(page.contains("| `mill_sacks_total` | counter | Sacks of flour. |  | How much is ground?"));
     /// ```
-    #[inline]
     pub fn to_markdown(&self) -> String {
         let mut markdown = format!("# {}\n\n{}\n\n", self.title(), escaped(self.help()));
         let _ = writeln!(
@@ -73,7 +70,6 @@ impl Bundle {
     }
 }
 
-#[inline]
 fn write_row(markdown: &mut String, series: &Series) {
     let description = match series.expression() {
         Some(expression) => format!("{} Derived: {}", escaped(series.help()), code(expression)),
@@ -93,7 +89,6 @@ fn write_row(markdown: &mut String, series: &Series) {
 }
 
 /// Returns the expressions of `panel`. A histogram's default ones are long, so they are only named.
-#[inline]
 fn describe_plots(panel: &Panel, series: &Series) -> String {
     let default = default_panel(series.full_name(), series.kind(), series.recorded_unit());
     let has_quantiles = default.kind == PanelKind::Heatmap
@@ -107,7 +102,6 @@ fn describe_plots(panel: &Panel, series: &Series) -> String {
 }
 
 /// Describes a panel of `series`: its question, title, kind, unit, expressions and thresholds.
-#[inline]
 fn describe_panel(panel: &Panel, series: &Series) -> String {
     let kind = match panel.kind {
         PanelKind::Lines => "lines",
@@ -134,7 +128,6 @@ fn describe_panel(panel: &Panel, series: &Series) -> String {
     )
 }
 
-#[inline]
 fn kind_and_unit(series: &Series) -> String {
     let kind = match series.kind() {
         // An up-down counter is exported as a gauge.
@@ -150,7 +143,6 @@ fn kind_and_unit(series: &Series) -> String {
     format!("{kind}{unit}")
 }
 
-#[inline]
 fn describe_label(label: &Label) -> String {
     match label.values {
         Some(values) => {
@@ -161,7 +153,6 @@ fn describe_label(label: &Label) -> String {
     }
 }
 
-#[inline]
 fn write_alert(markdown: &mut String, series: &Series, alert: &Alert) {
     let expression = match &alert.condition {
         Condition::Beyond { expression, bound } => format!("({expression}) {bound}"),
@@ -194,13 +185,11 @@ fn write_alert(markdown: &mut String, series: &Series, alert: &Alert) {
 }
 
 /// Escapes text for a table cell.
-#[inline]
 fn escaped(text: &str) -> String {
     text.replace('|', "\\|")
 }
 
 /// Formats `expression` as inline code for a table cell.
-#[inline]
 fn code(expression: &str) -> String {
     format!("`{}`", escaped(expression))
 }

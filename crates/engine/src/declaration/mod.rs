@@ -5,6 +5,7 @@
 
 mod alert;
 mod bundle;
+#[cfg(feature = "markdown")]
 mod markdown;
 mod panel;
 mod prefix;
@@ -15,5 +16,5 @@ mod threshold;
 pub use alert::{Alert, Condition};
 pub use bundle::Bundle;
 pub use panel::{Apart, Panel, PanelKind, PanelUnit, Target, Threshold, WINDOW};
-pub use series::{Combine, Label, Series};
+pub use series::{Combine, Label, REMAINDER_VALUE, Series};
 pub use threshold::{Bound, Severity};

@@ -19,9 +19,12 @@ pub struct Label {
     pub values: Option<&'static [&'static str]>,
 }
 
+/// The label value that stands for everything in the remainder of `Worst`.
+pub const REMAINDER_VALUE: &str = "(other)";
+
 /// How a gauge's series are combined into one.
 ///
-/// [`Worst`](crate::Worst) exports only the worst values of a label. It combines the series of all
+/// `Worst` exports only the worst values of a label. It combines the series of all
 /// other values into one series, the *remainder*.
 ///
 /// The default is `Sum` for up-down counters and for names that end in `_bytes`. It is `Min` for
@@ -265,13 +268,13 @@ impl Series {
         self
     }
 
-    /// Makes this the default metric by which [`Worst`](crate::Worst) ranks a label's values.
+    /// Makes this the default metric by which `Worst` ranks a label's values.
     pub fn ranks(mut self) -> Self {
         self.0.ranks = true;
         self
     }
 
-    /// Lets [`Worst`](crate::Worst) also export this gauge for each troubled group in its remainder,
+    /// Lets `Worst` also export this gauge for each troubled group in its remainder,
     /// so that rules can match it across processes. This does nothing for a gauge that is summed.
     #[doc(hidden)]
     pub fn itemized(mut self) -> Self {
@@ -287,7 +290,7 @@ impl Series {
     }
 
     crate::setters! {
-        /// Sets how a gauge is combined in the remainder of [`Worst`](crate::Worst), and when an
+        /// Sets how a gauge is combined in the remainder of `Worst`, and when an
         /// export drops one of its labels.
         combined(how: Combine) => 0.combined;
     }

@@ -7,9 +7,10 @@
 use super::filter::Filter;
 use super::members::{has_any_label, is_sample_of_distribution, is_summary_sum, metric_name};
 use crate::aggregate::handle::EngineHandle;
+use crate::declaration::REMAINDER_VALUE;
 use crate::registry::combinations::SharedCombinations;
 use crate::registry::settings::matches_pattern;
-use crate::worst::{REMAINDER_LABEL, REMAINDER_VALUE, Worst};
+use crate::worst::{REMAINDER_LABEL, Worst};
 use crate::{Definition, Kind};
 use std::sync::Arc;
 use tachometer_model::definition::is_cumulative;

@@ -1,14 +1,70 @@
 //! The settings that choose the series and labels of `/metrics`.
 
 use super::ListenerBuilder;
-use tachometer_engine::columns::SelectorParser;
+use super::configure::check_settings;
+use crate::config::Config;
+use tachometer_engine::columns::{Filter, LabelSums, SelectorParser, SumOver};
+use tachometer_engine::naming::{check_label_name, check_pattern};
+use tachometer_engine::runtime::EngineHandle;
+use tachometer_engine::{Error, Kind};
+use tachometer_support::sync::Mutex;
 
 #[cfg(feature = "promql")]
 const PARSER: Option<SelectorParser> = Some(tachometer_query::parse_export_selector);
 #[cfg(not(feature = "promql"))]
 const PARSER: Option<SelectorParser> = None;
 
+/// These settings require the `sums` feature.
 impl ListenerBuilder {
+    /// Sums the counters and histograms of `metrics` over `label` in `/metrics`, like PromQL's
+    /// `sum without (label)`. Each entry is a metric name, or a prefix followed by `*`. Can be
+    /// called multiple times.
+    ///
+    /// Gauges, up-down counters, summaries and scraped `le` buckets keep the label. A sum includes
+    /// the final values of series that have ended, so it does not fall when a scope is
+    /// unregistered. A scrape's filters, such as `name[]`, select among the summed series. The
+    /// history, rules, queries and push targets still see the individual series.
+    ///
+    /// ```
+    /// use tachometer::{Engine, Listener, Registry};
+    /// let registry = Registry::new();
+    /// for group in ["a", "b"] {
+    ///     registry.scope([("group", group)])?.counter("raft_commits_total", "Commits.")?.add(2);
+    /// }
+    /// let engine = Engine::builder().registry(&registry).start()?;
+    /// let responder = Listener::builder().sum_over("group", ["raft_*"]).responder(&engine)?;
+    /// let response = responder.respond("GET", "/metrics?name[]=raft_commits_total", []);
+    /// assert!(response.body().ends_with(b"\nraft_commits_total 4\n"));
+    /// # Ok::<(), tachometer::Error>(())
+    /// ```
+    pub fn sum_over(
+        mut self,
+        label: &str,
+        metrics: impl IntoIterator<Item = impl AsRef<str>>,
+    ) -> Self {
+        // Check the label by the rules for histograms, which also reserve `le`.
+        let mut problem =
+            check_label_name(label, Kind::Histogram).err().map(|reason| reason.to_string());
+        let mut is_empty = true;
+        for pattern in metrics {
+            let pattern = pattern.as_ref();
+            if check_pattern(pattern).is_err() {
+                problem.get_or_insert(format!(
+                    "{pattern:?} is neither a metric name nor a prefix followed by '*', such as \
+                     raft_*"
+                ));
+            }
+            self.config.sum_over.add(label, pattern);
+            is_empty = false;
+        }
+
+        if is_empty {
+            problem.get_or_insert(format!("no metrics are given for {label:?}; use \"*\" for all"));
+        }
+        let Some(reason) = problem else { return self };
+        self.keep_first_error(Err(Error::InvalidSetting { setting: "sum_over", reason }))
+    }
+
     /// Serves only the series that match one of `selectors` in `/metrics`. Further calls add
     /// selectors. The history, rules, queries and push targets still see every series.
     ///
@@ -92,3 +148,29 @@ impl ListenerBuilder {
         self.keep_first_error(result)
     }
 }
+
+impl Config {
+    /// Returns what omits and sums the series of a scrape, or `None` if no setting changes any.
+    pub(crate) fn label_sums(&self, engine: &EngineHandle) -> Option<LabelSums> {
+        let filter = self.filter.clone().for_export(format!("{}/metrics", self.prefix), Vec::new());
+        LabelSums::with_filter(engine, &self.sum_over, filter)
+    }
+}
+
+/// Applies the [`sum_over`](ListenerBuilder::sum_over) and [filter](ListenerBuilder::keep_series)
+/// settings of `builder` to all listeners that this process creates afterwards. If a setting of
+/// `builder` is invalid, returns the error and changes nothing.
+pub fn apply_to_all_scrapes(builder: ListenerBuilder) -> Result<(), Error> {
+    check_settings(&builder)?;
+    *PROCESS_SETTINGS.lock() = (builder.config.sum_over, builder.config.filter);
+    Ok(())
+}
+
+/// Adds the settings of [`apply_to_all_scrapes`] to those of a new listener.
+pub(crate) fn add_process_settings(config: &mut Config) {
+    let (sum_over, filter) = &*PROCESS_SETTINGS.lock();
+    config.sum_over.extend(sum_over);
+    config.filter.override_with(filter);
+}
+
+static PROCESS_SETTINGS: Mutex<(SumOver, Filter)> = Mutex::new((SumOver::new(), Filter::new()));
