@@ -2,7 +2,6 @@
 
 use super::schema::Shape;
 use std::path::{Component, Path, PathBuf};
-use tachometer_support::sort::sort;
 use toml::de::{DeTable, DeValue};
 
 fn is_pattern(part: &str) -> bool {
@@ -31,7 +30,7 @@ pub(super) fn matching_files(path: &Path) -> Vec<PathBuf> {
         };
     }
     paths.retain(|path| path.exists());
-    sort(&mut paths);
+    paths.sort();
     paths
 }
 

@@ -9,7 +9,6 @@ use super::error::{KeyError, redact_value};
 use super::schema::{Setting as _, Shape};
 use super::{Config, ConfigError};
 use std::ffi::OsString;
-use tachometer_support::sort::{sort, sort_by};
 use toml::Spanned;
 use toml::de::{DeArray, DeTable, DeValue};
 
@@ -51,7 +50,7 @@ pub(super) fn overriding_variables(
             variables.push(Variable { name, value, assignment });
         }
     }
-    sort_by(&mut variables, |a, b| (&a.name, &a.value).cmp(&(&b.name, &b.value)));
+    variables.sort_by(|a, b| (&a.name, &a.value).cmp(&(&b.name, &b.value)));
     variables
 }
 
@@ -79,7 +78,7 @@ pub fn service_variables() -> Vec<String> {
         .filter(|(name, value)| name.starts_with(PREFIX) && is_service_variable(name, value))
         .map(|(name, _)| name)
         .collect();
-    sort(&mut names);
+    names.sort();
     names
 }
 

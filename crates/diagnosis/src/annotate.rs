@@ -13,11 +13,10 @@ use crate::finding::{Finding, Node, Subject};
 use crate::reader::Reader;
 use crate::{description, roster};
 use std::cell::LazyCell;
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use tachometer_catalogue::meaning::{Topic, topic};
 use tachometer_query::bound::Reading;
 use tachometer_query::{Labels, QueryError, SharedLabel};
-use tachometer_support::sorted_map::SortedMap;
 
 /// The annotations that hold a diagnosis: its sentence, its cause, the Raft ID and the process.
 const TEXT: &str = "diagnosis";
@@ -229,7 +228,7 @@ impl Explanation {
 /// whose disk and state machine are both at fault: those two findings stay apart.
 fn diagnose(evidence: &Evidence, alerts: &[&Labels]) -> HashMap<Labels, Finding> {
     let mut groups = Vec::from_iter(evidence.groups.iter().map(|_| None));
-    let mut chains = SortedMap::new();
+    let mut chains = BTreeMap::new();
     let mut explained = Vec::new();
     for &alert in alerts {
         let process = LazyCell::new(|| process_for(evidence, alert));
@@ -240,7 +239,8 @@ fn diagnose(evidence: &Evidence, alerts: &[&Labels]) -> HashMap<Labels, Finding>
         let finding = match evidence.replica_of(alert).filter(|_| is_of_replica) {
             _ if topic_of(alert) == Some(Topic::Canary) => canary::explain(evidence, alert),
             Some(replica) if replica.chain.is_some() => chains
-                .get_or_insert_with(replica.group, || ChainFindings::new(evidence, replica.group))
+                .entry(replica.group)
+                .or_insert_with(|| ChainFindings::new(evidence, replica.group))
                 .as_ref()
                 .and_then(|chain| chain.explain(alert, replica)),
             Some(_) if topic_of(alert).is_some_and(Topic::is_of_chain) => None,

@@ -18,7 +18,6 @@ use tachometer_query::bound::{
     Bind, BindingSlot, Inputs, Laziness, Outcome, Reading, Selection, SeriesKey, any_of,
 };
 use tachometer_query::{Answer, Labels, Matcher, Query, QueryError, Source, forward_source};
-use tachometer_support::sort;
 
 /// How often the roster of expected nodes is reread while no alert needs a diagnosis.
 pub(crate) const REVIEW_MS: u64 = 10_000;
@@ -245,7 +244,7 @@ impl Reader {
             let needs_all =
                 needs_peers || reading.source.evaluates() || self.roster.has_remainder();
             if !needs_all && !self.alerting.is_empty() && 2 * self.alerting.len() <= *value_count {
-                selected = Some(any_of(name, sort::inserted(self.alerting.keys().cloned())));
+                selected = Some(any_of(name, self.alerting.keys().cloned().collect()));
             }
         }
         self.of_alerting.restrict(selected);

@@ -24,7 +24,6 @@ use tachometer_query::bound::{BindingBudget, Reading};
 use tachometer_query::syntax::Inspect as _;
 use tachometer_query::{Labels, QueryError, Settings, Source};
 use tachometer_support::late::{MEMORY_HOURS, max_relayed_seconds};
-use tachometer_support::sort;
 
 /// A node that a leader has added is expected to learn of its membership within this many seconds.
 const TIME_TO_JOIN: f64 = 30.0;
@@ -212,7 +211,7 @@ pub fn survey(
     }
     let mut seen = HashSet::new();
     rows.retain(|(finding, _)| seen.insert(finding.row()));
-    sort::sort_by_key(&mut rows, |(finding, _)| Reverse(finding.strength));
+    rows.sort_by_key(|(finding, _)| Reverse(finding.strength));
     let mut faults = Vec::new();
     for (finding, group) in &rows {
         let names = affected.remove(&finding.row()).unwrap_or_default();

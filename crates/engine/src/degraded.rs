@@ -18,12 +18,11 @@ use crate::logging::{Level, log_message};
 use crate::registry::attached::attached;
 use crate::time::engine_clock::{Clock as _, EngineClock, Moment};
 use crate::{LabelEnum as _, Registry};
+use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_kernel::locks;
-use tachometer_support::sort;
-use tachometer_support::sorted_map::SortedMap;
 use tachometer_support::sync::Mutex;
 
 crate::labels! {
@@ -90,7 +89,7 @@ pub(crate) struct Conditions {
 
 #[derive(Debug, Default)]
 struct State {
-    entries: SortedMap<u64, Entry>,
+    entries: BTreeMap<u64, Entry>,
     next_id: u64,
 }
 
@@ -237,7 +236,7 @@ impl Conditions {
             active.collect()
         });
         problems.extend(self.registry.iter().flat_map(|registry| registry.current()));
-        sort::sort_by_key(&mut problems, |problem| problem.since.unix);
+        problems.sort_by_key(|problem| problem.since.unix);
         problems
     }
 }

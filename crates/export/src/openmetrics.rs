@@ -20,7 +20,6 @@ use tachometer_engine::columns::{
     FamilyLayout, Layout, SeriesLayout, SnapshotExt as _, is_histogram,
 };
 use tachometer_engine::{Definition, Snapshot, Unit};
-use tachometer_support::sort;
 
 /// Encodes snapshots in the OpenMetrics 1.0 text format.
 ///
@@ -381,8 +380,6 @@ fn states_in_output_order(family: &FamilyLayout) -> Vec<&SeriesLayout> {
     let mut series: Vec<&SeriesLayout> = family.series.iter().collect();
     let state_label = &family.definition.name;
     let is_other = |(name, _): &&(String, String)| name != state_label;
-    sort::sort_by(&mut series, |a, b| {
-        a.labels.iter().filter(is_other).cmp(b.labels.iter().filter(is_other))
-    });
+    series.sort_by(|a, b| a.labels.iter().filter(is_other).cmp(b.labels.iter().filter(is_other)));
     series
 }

@@ -7,13 +7,12 @@
 
 use crate::number::{canonical_bound, exported_value};
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 use tachometer_engine::columns::{
     FamilyLayout, Layout, SeriesLayout, SnapshotExt as _, is_histogram, is_summary,
 };
 use tachometer_engine::naming::Labels;
 use tachometer_engine::{Definition, Kind, Snapshot, Unit};
-use tachometer_support::sort;
-use tachometer_support::sorted_map::SortedMap;
 
 const QUANTILE: &str = "quantile";
 
@@ -23,7 +22,7 @@ pub(crate) struct Summaries {
     /// The summaries, in the order of the layout.
     pub(crate) all: Vec<Summary>,
     /// Maps the index of each family that is part of a summary to that summary's index in `all`.
-    members: SortedMap<usize, usize>,
+    members: BTreeMap<usize, usize>,
 }
 
 #[derive(Debug)]
@@ -169,7 +168,7 @@ fn group_points(
         points[index].quantiles.push((quantile, Scalar::new(quantiles, series)));
     }
     for point in &mut points {
-        sort::sort_by(&mut point.quantiles, |a, b| a.0.total_cmp(&b.0));
+        point.quantiles.sort_by(|a, b| a.0.total_cmp(&b.0));
     }
     Some(points)
 }

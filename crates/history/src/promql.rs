@@ -47,7 +47,6 @@ use tachometer_query::current::charge;
 use tachometer_query::{
     Ends, InstantSample, Labels, Matcher, Metadata, QueryError, Sample, Series, Source, VisitBatch,
 };
-use tachometer_support::sort;
 use window_reader::{Histograms, current_time, for_each_ends, for_each_latest};
 
 impl Source for History {
@@ -74,7 +73,7 @@ impl Source for History {
                 found.extend(selector.series(histogram, &definition, matchers)?);
                 Ok(())
             })?;
-            sort::sort_by(&mut found, |a, b| a.labels().cmp(b.labels()));
+            found.sort_by(|a, b| a.labels().cmp(b.labels()));
         }
         Ok(MergedSeries::all(found))
     }

@@ -7,7 +7,6 @@ use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::columns::{HistogramExt as _, is_counter, is_cumulative, is_histogram};
 use tachometer_engine::{Buckets, Definition, Error, HistogramSnapshot, Kind};
-use tachometer_support::sort;
 
 /// The series of one metric over a time range.
 ///
@@ -89,7 +88,7 @@ impl Window {
             kind == Kind::Histogram && (kind, unit) != (definition.kind, definition.unit)
         };
         let mut predecessors = Vec::from_iter((0..series.len()).filter(is_predecessor));
-        sort::sort_by(&mut predecessors, |a, b| series[*a].key.labels.cmp(&series[*b].key.labels));
+        predecessors.sort_by(|a, b| series[*a].key.labels.cmp(&series[*b].key.labels));
         Window { definition, rows, series, predecessors }
     }
 

@@ -138,7 +138,6 @@ pub mod sizes;
 mod slot_set;
 pub mod slots;
 pub mod slowest;
-mod sorted_list;
 mod staging;
 mod storage;
 pub mod sync;

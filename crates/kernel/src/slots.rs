@@ -18,8 +18,8 @@ use crate::limits::MANY_HISTOGRAMS;
 use crate::record::{list_ref_table, prepare_thread};
 use crate::shared::Shared;
 use crate::slot_set::HISTOGRAM_CELLS;
-use crate::sorted_list::SortedList;
 use crate::storage::layout::{SLOTS_PER_PAGE, SlotCounts, cell_offset};
+use std::collections::BTreeMap;
 use std::sync::Weak;
 use std::sync::atomic::Ordering;
 
@@ -79,7 +79,7 @@ pub struct Slots {
     /// The maximum number of bytes that the buckets of all histograms together can need in a pool.
     worst_case_pool_bytes: usize,
     /// The first slot of each free range, by sort and length.
-    free: SortedList<(Sort, usize), Vec<usize>>,
+    free: BTreeMap<(Sort, usize), Vec<usize>>,
     /// The arguments of the last call of [`Slots::repartition_free`], or `None` if a range has been
     /// freed since.
     last_partition: Option<(Sort, usize)>,
@@ -92,7 +92,7 @@ impl Slots {
         Slots {
             used: SlotCounts { scalars: SINK + 1, histograms: 0 },
             worst_case_pool_bytes: 0,
-            free: SortedList::new(),
+            free: BTreeMap::new(),
             last_partition: None,
             watchers: Vec::new(),
         }
@@ -224,7 +224,7 @@ impl Slots {
                 self.allocate_unprepared(Class::Scalar, SLOTS_PER_PAGE)
         {
             self.last_partition = None;
-            self.free.get_or_insert_with(singles, Vec::new).extend((slot..slot + len).rev());
+            self.free.entry(singles).or_default().extend((slot..slot + len).rev());
         }
     }
 
@@ -361,7 +361,7 @@ impl Slots {
         for (mut slot, mut remaining) in free {
             while remaining > 0 {
                 let piece = remaining.min(len);
-                self.free.get_or_insert_with((sort, piece), Vec::new).push(slot);
+                self.free.entry((sort, piece)).or_default().push(slot);
                 slot += piece;
                 remaining -= piece;
             }
@@ -373,7 +373,7 @@ impl Slots {
         self.last_partition = None;
         let splits = if range.class == Class::Scalar { None } else { domain().splits(range.slot) };
         let sort = sort_of(range.class, splits);
-        self.free.get_or_insert_with((sort, range.len), Vec::new).push(range.slot);
+        self.free.entry((sort, range.len)).or_default().push(range.slot);
     }
 }
 

@@ -6,7 +6,6 @@ use crate::limits::MAX_RECEIVED_BUCKET_LISTS;
 use crate::logging::{Level, log_message};
 use std::num::NonZeroU16;
 use std::sync::atomic::{AtomicBool, Ordering};
-use tachometer_support::sort;
 use tachometer_support::sync::ForkLock;
 
 /// The lists of bounds that other processes have sent.
@@ -57,7 +56,7 @@ pub fn union_if_larger(current: Buckets, additional: Buckets, unit: Unit) -> Opt
         return None;
     }
     let mut merged = [current.bounds(unit), additional.bounds(unit)].concat();
-    sort::sort_by(&mut merged, f64::total_cmp);
+    merged.sort_by(f64::total_cmp);
     merged.dedup();
     let has_grown = merged.len() > current.bounds(unit).len();
     if has_grown { ReceivedBounds::new(&merged).map(ReceivedBounds::buckets) } else { None }

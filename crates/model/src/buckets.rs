@@ -2,7 +2,7 @@
 
 use crate::Unit;
 use crate::summary::SummarySettings;
-use tachometer_support::sorted_map::SortedMap;
+use std::collections::BTreeMap;
 use tachometer_support::sync::ForkLock;
 
 /// The `le` bounds that a histogram exports, in the exported unit and in ascending order. `+Inf` is
@@ -83,11 +83,10 @@ impl Buckets {
     ///
     /// Each distinct list is stored once and never freed.
     pub fn computed(bounds: &[f64]) -> Buckets {
-        static LISTS: ForkLock<SortedMap<Vec<u64>, &'static [f64]>> =
-            ForkLock::new(SortedMap::new());
+        static LISTS: ForkLock<BTreeMap<Vec<u64>, &'static [f64]>> = ForkLock::new(BTreeMap::new());
         let bits = bounds.iter().map(|bound| bound.to_bits()).collect();
         let mut lists = LISTS.lock();
-        Buckets::Fixed(lists.get_or_insert_with(bits, || bounds.to_vec().leak()))
+        Buckets::Fixed(lists.entry(bits).or_insert_with(|| bounds.to_vec().leak()))
     }
 
     /// Returns the bounds for a histogram of `unit`.

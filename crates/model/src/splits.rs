@@ -3,9 +3,8 @@
 use crate::definition::{DefinitionExt as _, recorded_bounds};
 use crate::durations::{DurationScale, with_durations};
 use crate::{Definition, Unit};
+use std::collections::BTreeMap;
 use tachometer_kernel::histogram::Splits;
-use tachometer_support::sort;
-use tachometer_support::sorted_map::SortedMap;
 use tachometer_support::sync::ForkLock;
 
 /// Returns the splits of each slot of one series of the integer histogram `definition`. They are
@@ -15,13 +14,13 @@ pub fn splits_of(definition: &Definition) -> &'static [Splits] {
     type List = (usize, usize);
     /// The bounds, those for durations, the divisor and the significant figures.
     type Key = (List, Option<List>, u64, u8);
-    static ALL: ForkLock<SortedMap<Key, &'static [Splits]>> = ForkLock::new(SortedMap::new());
+    static ALL: ForkLock<BTreeMap<Key, &'static [Splits]>> = ForkLock::new(BTreeMap::new());
 
     let list = |of: &Definition| (of.bounds().as_ptr().addr(), of.bounds().len());
     let durations = DurationScale::of(definition).is_paired().then(|| with_durations(definition));
     let (shape, figures) = (definition.precision.shape(), definition.precision.figures());
     let key = (list(definition), durations.as_ref().map(list), definition.unit.divisor(), figures);
-    ALL.lock().get_or_insert_with(key, || {
+    ALL.lock().entry(key).or_insert_with(|| {
         let Some(durations) = durations else {
             return vec![Splits::new(shape, recorded_bounds(definition))].leak();
         };
@@ -29,7 +28,7 @@ pub fn splits_of(definition: &Definition) -> &'static [Splits] {
         let buckets = crate::Buckets::Fixed(durations.bounds());
         let later = Definition { unit: Unit::None, buckets, ..definition.clone() };
         let mut whole = [recorded_bounds(definition), recorded_bounds(&later)].concat();
-        sort::sort_by(&mut whole, u64::cmp);
+        whole.sort_by(u64::cmp);
         [whole.into(), recorded_bounds(&durations)]
             .map(|it| Splits::new(shape, it))
             .into_iter()

@@ -10,7 +10,6 @@ use super::select::SampleField;
 use super::source::Source;
 use super::value::{Point, StepSeries, group_series};
 use std::collections::HashMap;
-use tachometer_support::sort;
 
 /// A generous estimate of the memory that a selector needs for a float series, without its points.
 const SERIES_BYTES: usize = 2 << 10;
@@ -71,7 +70,7 @@ pub(crate) fn in_batches(
     }
 
     let mut groups = Vec::from_iter(groups);
-    sort::sort_by(&mut groups, |a, b| a.1.first.cmp(&b.1.first));
+    groups.sort_by(|a, b| a.1.first.cmp(&b.1.first));
     let mut result = Vec::with_capacity(groups.len());
     for (labels, Group { counts, .. }) in groups {
         let value = |count: u64| if expr.op == AggregateOp::Group { 1.0 } else { count as f64 };

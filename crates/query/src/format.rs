@@ -4,7 +4,6 @@ use super::ast::{Aggregate, At, Binary, Grouping, ManySide, Node, Selector, Time
 use super::matcher::Matcher;
 use super::{duration, is_label_name, number::number_text};
 use std::fmt::{Display, Formatter, Result};
-use tachometer_support::sort;
 
 impl Display for Node {
     fn fmt(&self, f: &mut Formatter<'_>) -> Result {
@@ -58,7 +57,7 @@ impl Display for Selector {
         let alternatives = self.alternatives().map(|matchers| {
             let mut matchers: Vec<_> =
                 matchers[usize::from(self.is_named)..].iter().map(text).collect();
-            sort::sort(&mut matchers);
+            matchers.sort();
             matchers.join(",")
         });
         write!(f, "{{{}}}", alternatives.collect::<Vec<_>>().join(" or "))

@@ -18,7 +18,6 @@ use crate::limits::MAX_QUERY_STEPS;
 use std::borrow::Cow;
 use std::fmt;
 use std::sync::Arc;
-use tachometer_support::sort;
 
 /// A parsed PromQL query.
 ///
@@ -264,7 +263,7 @@ impl Query {
                 vector.into_iter().map(|series| series.into_range(&steps)).collect()
             }
         };
-        sort::sort_by(&mut ranges, |a, b| a.labels.cmp(&b.labels));
+        ranges.sort_by(|a, b| a.labels.cmp(&b.labels));
         Ok(Answer::Matrix(ranges))
     }
 }
@@ -290,7 +289,7 @@ fn raw_samples(evaluator: &mut Evaluator<'_>, node: &Node) -> Result<Vec<SampleR
         floats.retain(|(_, value)| !is_stale(*value));
         Ok(SampleRange { labels: series.labels().clone(), floats, histograms })
     })?;
-    sort::sort_by(&mut ranges, |a, b| a.labels.cmp(&b.labels));
+    ranges.sort_by(|a, b| a.labels.cmp(&b.labels));
     Ok(ranges)
 }
 

@@ -13,7 +13,6 @@ use super::source::{Content, Series, is_stale};
 use super::value::{Histograms, Point, Points, Sample, StepSeries, Steps};
 use std::cmp::Ordering;
 use std::sync::Arc;
-use tachometer_support::sort;
 
 /// The part of each sample that an instant selector returns.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -110,7 +109,7 @@ impl Evaluator<'_> {
                 {
                     // Only the times matter, so read each histogram's count as a float.
                     series.counts(from_ms, last_ms, &mut floats);
-                    sort::sort_by_key(&mut floats, |(time, _)| *time);
+                    floats.sort_by_key(|(time, _)| *time);
                 } else {
                     series.histograms(from_ms, last_ms, &mut histograms);
                 }

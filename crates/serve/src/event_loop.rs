@@ -32,7 +32,6 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 use tachometer_engine::resources::{CpuGuard, Work};
 use tachometer_engine::runtime::EngineHandle;
-use tachometer_support::sort::sort;
 use tachometer_support::worker::Mailbox;
 
 /// Other threads wake the event loop with this token when it must stop, or when the results of
@@ -408,7 +407,7 @@ impl EventLoop {
         let connections = self.connections.values();
         let mut in_flight: Vec<u64> =
             connections.filter_map(|connection| connection.outbox.scrape_in_flight()).collect();
-        sort(&mut in_flight);
+        in_flight.sort();
         in_flight.dedup();
         in_flight
     }

@@ -7,6 +7,7 @@ use crate::health::degradations_json;
 use crate::json::{Value, fields, list, map, object};
 use crate::limits::{HTTP_IDLE_TIMEOUT, HTTP_WRITE_TIMEOUT, MAX_HTTP_PAGES};
 use crate::service::Service;
+use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
 use tachometer_engine::columns::{SnapshotExt as _, is_histogram};
 use tachometer_engine::diagnostics::write_errors;
@@ -14,7 +15,6 @@ use tachometer_engine::limits::{MAX_HISTOGRAMS, MAX_SCALARS};
 use tachometer_engine::resources::{CpuUsage, MemoryUsage, ShardUse};
 use tachometer_engine::runtime::EngineHandle;
 use tachometer_engine::{LabelEnum, Snapshot};
-use tachometer_support::sorted_map::SortedMap;
 
 /// Returns the body of `/stats`.
 pub(super) fn report(service: &Service) -> impl Value {
@@ -79,11 +79,11 @@ pub(super) fn report(service: &Service) -> impl Value {
 }
 
 /// The number of points of each metric in the latest snapshot, which has one per series.
-fn points_per_metric(handle: &EngineHandle) -> SortedMap<String, usize> {
+fn points_per_metric(handle: &EngineHandle) -> BTreeMap<String, usize> {
     let latest = handle.latest();
-    let mut points = SortedMap::new();
+    let mut points = BTreeMap::new();
     for family in latest.columns().layout.families.iter() {
-        *points.get_or_default(family.definition.name.clone()) += family.series.len();
+        *points.entry(family.definition.name.clone()).or_default() += family.series.len();
     }
     points
 }

@@ -9,8 +9,6 @@ pub mod fnv;
 pub mod input;
 pub mod late;
 pub mod own_requests;
-pub mod sort;
-pub mod sorted_map;
 pub mod sync;
 pub mod uninherited;
 pub mod varint;

@@ -32,7 +32,6 @@ use tachometer_catalogue::labels::CLUSTER_LABELS;
 use tachometer_catalogue::meaning::{is_about_isolation, is_target_down};
 use tachometer_diagnosis::Naming;
 use tachometer_query::Labels;
-use tachometer_support::sort;
 
 /// Labels that name the peer an alert accuses.
 const ACCUSED_LABELS: [&str; 3] = ["peer", "follower", "validator"];
@@ -430,7 +429,7 @@ pub(super) fn causes_in_clusters(
         (!report.is_firing, severity_rank(report.labels), rank)
     }));
     for cause in &mut causes {
-        sort::sort_by_key(&mut cause.alerts, |index| order[*index]);
+        cause.alerts.sort_by_key(|index| order[*index]);
     }
     causes
 }

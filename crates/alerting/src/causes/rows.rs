@@ -7,7 +7,6 @@ use crate::rules::{AlertState, severity_rank};
 use std::collections::HashMap;
 use tachometer_diagnosis::{Diagnosis, Naming};
 use tachometer_query::Labels;
-use tachometer_support::sort;
 
 /// How the names of a chain's own alerts begin, and those of the alerts about its clients.
 const CHAIN_ALERTS: &str = "HotStuff";
@@ -58,7 +57,7 @@ pub fn rows<'a>(
         rows[position].0.alerts.push(index);
     }
     for (cause, _) in &mut rows {
-        sort::sort_by_key(&mut cause.alerts, urgency);
+        cause.alerts.sort_by_key(urgency);
     }
 
     let states = undiagnosed.iter().map(|index| (alerts[*index].labels, alerts[*index].state));
@@ -85,7 +84,7 @@ pub fn rows<'a>(
             *first = own.min(*first);
         }
     }
-    sort::sort_by_key(&mut rows, |(cause, diagnosis)| {
+    rows.sort_by_key(|(cause, diagnosis)| {
         let is_undecided = diagnosis.is_none_or(|diagnosis| diagnosis.cause == "unknown");
         let own = urgency(&cause.alerts[0]);
         let yields = is_undecided && cause.node.is_none() && has_alert(cause, CLIENT_ALERTS);

@@ -3,7 +3,6 @@
 use super::filter::add_matchers;
 use serde_json::{Map, Value, json};
 use tachometer_engine::declare::{Bound, Panel, PanelKind, PanelUnit, Severity, Threshold};
-use tachometer_support::sort;
 
 /// Grafana's window for rates: at least four scrape intervals.
 const RATE_WINDOW: &str = "$__rate_interval";
@@ -153,7 +152,7 @@ fn color(severity: Severity) -> &'static str {
 /// first step has no value.
 fn threshold_steps(thresholds: &[Threshold]) -> Vec<Value> {
     let mut sorted: Vec<&Threshold> = thresholds.iter().collect();
-    sort::sort_by(&mut sorted, |a, b| a.bound.value().total_cmp(&b.bound.value()));
+    sorted.sort_by(|a, b| a.bound.value().total_cmp(&b.bound.value()));
     let (lower_bounds, upper_bounds): (Vec<&Threshold>, Vec<&Threshold>) = sorted
         .into_iter()
         .partition(|threshold| matches!(threshold.bound, Bound::Below(_) | Bound::AtMost(_)));

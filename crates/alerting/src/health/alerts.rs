@@ -18,8 +18,6 @@ use tachometer_catalogue::served;
 use tachometer_diagnosis::{Diagnosis, Naming};
 use tachometer_engine::limits::MAX_LABELS;
 use tachometer_query::syntax::Inspect;
-use tachometer_support::sort;
-use tachometer_support::sorted_map::SortedMap;
 
 /// The time at which each failing rule began to fail, in Unix milliseconds. The key is the rule's
 /// file name, its group name, and its index in the group.
@@ -75,7 +73,7 @@ struct Candidates<'a> {
 struct Components<'a, 'b> {
     /// The components that appear in every report.
     declared_components: &'a BTreeSet<String>,
-    by_name: SortedMap<&'b str, Candidates<'b>>,
+    by_name: BTreeMap<&'b str, Candidates<'b>>,
     /// The number of components in `by_name` that are neither declared nor `other`.
     undeclared_count: usize,
 }
@@ -92,11 +90,11 @@ impl<'b> Components<'_, 'b> {
             // One place within the limit is reserved for `other`.
             let count = self.declared_components.len() + self.undeclared_count + 1;
             if count >= MAX_HEALTH_COMPONENTS || name.len() > MAX_HEALTH_NAME_BYTES {
-                return (self.by_name.get_or_default(OTHER), false);
+                return (self.by_name.entry(OTHER).or_default(), false);
             }
             self.undeclared_count += 1;
         }
-        (self.by_name.get_or_default(name), true)
+        (self.by_name.entry(name).or_default(), true)
     }
 }
 
@@ -114,7 +112,7 @@ pub(super) fn summarize(
     let counts = &mut summary.counts;
     counts.evaluated_at_ms = now_ms;
     let mut components =
-        Components { declared_components, by_name: SortedMap::new(), undeclared_count: 0 };
+        Components { declared_components, by_name: BTreeMap::new(), undeclared_count: 0 };
     let mut still_failing = FailingSince::new();
     // The worst alert of each diagnosis that names a component, separately for pending alerts.
     let mut diagnosed: BTreeMap<_, Candidate<'_>> = BTreeMap::new();
@@ -327,7 +325,7 @@ fn worst_issues(mut candidates: Vec<Candidate<'_>>) -> (Vec<Issue>, usize) {
         candidates.select_nth_unstable_by_key(MAX_HEALTH_ISSUES, Candidate::order);
         candidates.truncate(MAX_HEALTH_ISSUES);
     }
-    sort::sort_by_key(&mut candidates, Candidate::order);
+    candidates.sort_by_key(Candidate::order);
     (candidates.iter().map(build_issue).collect(), omitted)
 }
 
@@ -364,7 +362,7 @@ fn build_issue(candidate: &Candidate<'_>) -> Issue {
     Issue {
         value: Some(alert.value),
         threshold: threshold.map(|(operator, value)| Threshold { operator, value }),
-        labels: sort::inserted(labels),
+        labels: labels.collect(),
         rule: Some(issue_rule),
         ..Issue::new(description, candidate.state, candidate.since_ms)
     }

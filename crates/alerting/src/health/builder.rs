@@ -15,7 +15,6 @@ use tachometer_engine::adapter::add_weak_collector;
 use tachometer_engine::runtime::EngineExt as _;
 use tachometer_engine::{Engine, Error};
 use tachometer_net::caller::Caller;
-use tachometer_support::sort;
 use tachometer_support::sync::Mutex;
 
 /// A builder for a [`Health`].
@@ -33,7 +32,7 @@ pub struct HealthBuilder {
 impl HealthBuilder {
     pub(super) fn new() -> HealthBuilder {
         HealthBuilder {
-            components: sort::inserted([METRICS.to_owned()]),
+            components: BTreeSet::from([METRICS.to_owned()]),
             checks: Vec::new(),
             check_fns: Vec::new(),
             rules_every: None,

@@ -12,12 +12,10 @@ use super::report::{
 };
 use crate::health::limits::MAX_HEALTH_ISSUES;
 use std::cmp::Reverse;
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tachometer_engine::diagnostics::Degradation;
-use tachometer_support::sort;
-use tachometer_support::sorted_map::SortedMap;
 
 /// Rules whose evaluation has taken longer are stuck, rather than behind.
 const LONGEST_EVALUATION: Duration = Duration::from_secs(60);
@@ -213,7 +211,7 @@ impl RollUp {
         engine: &EngineState,
         changed_at_ms: i64,
     ) -> PreparedReport {
-        let mut by_name = SortedMap::new();
+        let mut by_name = BTreeMap::new();
         let from_rules = self.rule_summary.iter().flat_map(|summary| &summary.components);
         for component in from_rules {
             by_name.insert(&*component.name, component.clone());
@@ -323,12 +321,12 @@ impl RollUp {
 
 /// Returns the component `name`. If it is missing, it is inserted with `no_data` set.
 fn get_or_insert<'a, 'b>(
-    by_name: &'a mut SortedMap<&'b str, ComponentReport>,
+    by_name: &'a mut BTreeMap<&'b str, ComponentReport>,
     name: &'b str,
 ) -> &'a mut ComponentReport {
     let unknown_component =
         || ComponentReport { name: name.to_owned(), no_data: true, ..ComponentReport::default() };
-    by_name.get_or_insert_with(name, unknown_component)
+    by_name.entry(name).or_insert_with(unknown_component)
 }
 
 /// Updates a component's state, and sorts and truncates its issues. Call this once the component
@@ -338,7 +336,7 @@ fn finalize(component: &mut ComponentReport) {
     let worst = issues.iter().map(|issue| issue.state).max().unwrap_or_default();
     component.state = component.state.max(worst);
     // The sort is stable, so ties stay in rule order.
-    sort::sort_by_key(issues, |issue| (Reverse(issue.state), issue.since_ms));
+    issues.sort_by_key(|issue| (Reverse(issue.state), issue.since_ms));
     component.issues_left_out += issues.len().saturating_sub(MAX_HEALTH_ISSUES);
     issues.truncate(MAX_HEALTH_ISSUES);
 }

@@ -11,7 +11,6 @@ use super::rollup::{PreparedReport, RollUp};
 use super::{METRICS, OTHER};
 use std::sync::Arc;
 use tachometer_engine::runtime::{EngineHandle, EngineStatus};
-use tachometer_support::sort;
 use tachometer_support::sync::Mutex;
 
 pub(super) struct Shared {
@@ -48,7 +47,7 @@ impl Shared {
     fn prepare(&self, engine: &EngineState, changed_at_ms: i64) -> Arc<PreparedReport> {
         if self.engine.is_inherited() {
             // In a forked child, the `rollup` lock may never be released, so use a new `RollUp`.
-            let declared_components = sort::inserted([METRICS.to_owned()]);
+            let declared_components = [METRICS.to_owned()].into();
             return RollUp::new(declared_components, Vec::new(), None)
                 .prepare(engine, changed_at_ms);
         }

@@ -23,11 +23,9 @@ use std::sync::Arc;
 use tachometer_catalogue::meaning::{Role, is_about_safety, role};
 use tachometer_diagnosis::Diagnosis;
 use tachometer_query::Labels;
-use tachometer_support::sort;
-use tachometer_support::sorted_map::SortedMap;
 
 /// The changes that are due, by the group in which they are sent.
-pub(super) type Changes = SortedMap<GroupName, Vec<ReportedAlert>>;
+pub(super) type Changes = BTreeMap<GroupName, Vec<ReportedAlert>>;
 
 /// The situation of each cluster that has a firing alert.
 type Situations<'a> = HashMap<&'a Labels, Situation<'a>>;
@@ -100,7 +98,7 @@ impl Faults {
         for held in self.held.values() {
             let is_due = is_full || self.is_due(now_ms, held, &urgent);
             if is_due && !held.change.is_silenced {
-                due.get_or_default(group_of(&held.change));
+                due.entry(group_of(&held.change)).or_default();
             }
         }
 
@@ -122,11 +120,11 @@ impl Faults {
                 if change.is_firing() {
                     self.held.remove(labels);
                 }
-                due.get_or_default(group_of(&change)).push(change);
+                due.entry(group_of(&change)).or_default().push(change);
                 continue;
             }
             if change.is_firing() && labels.get("alertname").is_some_and(cannot_wait) {
-                due.get_or_default(group_of(&change));
+                due.entry(group_of(&change)).or_default();
             }
             let since_ms = self.held.get(labels).map_or(now_ms, |held| held.since_ms);
             self.held.insert(labels.clone(), Held { change, since_ms });
@@ -219,7 +217,7 @@ impl Faults {
     pub(super) fn flush(&mut self) -> Changes {
         let mut due = Changes::new();
         for held in self.held.values().filter(|held| !held.change.is_silenced) {
-            due.get_or_default(group_of(&held.change));
+            due.entry(group_of(&held.change)).or_default();
         }
         self.release(&mut due);
         due
@@ -251,12 +249,12 @@ impl Faults {
         let mut texts = HashSet::new();
         let mut of_alerts = |alerts: &[ReportedAlert]| {
             let mut faults: Vec<_> = alerts.iter().filter_map(|one| one.fault.as_ref()).collect();
-            sort::sort(&mut faults);
+            faults.sort();
             faults.dedup();
             let found = faults.into_iter().filter_map(|fault| self.headlines.get(fault));
             let mut found: Vec<_> =
                 found.filter(|one| texts.insert(one.text.clone())).cloned().collect();
-            sort::sort_by_key(&mut found, |headline| (!headline.is_news, headline.rank));
+            found.sort_by_key(|headline| (!headline.is_news, headline.rank));
             found
         };
         [of_alerts(changed), of_alerts(still_firing)].concat()

@@ -186,7 +186,7 @@ impl Tracker {
         let (mut notices, mut changes) = (Vec::new(), Changes::new());
         for reported in missed.resolved.into_iter().filter(|it| !self.is_firing(&it.alert.labels)) {
             let group = reported.incident.identity.webhook_group();
-            changes.get_or_default(group).push(ReportedAlert { is_repeat: false, ..reported });
+            changes.entry(group).or_default().push(ReportedAlert { is_repeat: false, ..reported });
         }
         let firing =
             missed.firing.iter().filter_map(|labels| self.alerts.get(labels)?.reported.as_ref());
@@ -202,7 +202,7 @@ impl Tracker {
                 alert: alert.clone(),
             }));
             let change = ReportedAlert { is_repeat: false, ..reported.clone() };
-            changes.get_or_default(identity.webhook_group()).push(change);
+            changes.entry(identity.webhook_group()).or_default().push(change);
         }
         DueNotifications {
             postable_alerts: vec![Vec::new(); self.subscriptions.resend_delays_ms.len()],

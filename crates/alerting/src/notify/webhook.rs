@@ -9,6 +9,7 @@ use super::notification::{
 use super::settings::DeliverySettings;
 use crate::notify::limits::MAX_WEBHOOK_ALERTS;
 use serde::Serialize;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use tachometer_net::client::Client;
 use tachometer_net::delivery::Outcome;
@@ -17,7 +18,6 @@ use tachometer_query::Labels;
 use tachometer_query::calendar::rfc3339_millis;
 use tachometer_support::fnv::fingerprint;
 use tachometer_support::input::text::truncate;
-use tachometer_support::sorted_map::SortedMap;
 
 /// A handler that POSTs JSON in version 4 of Alertmanager's webhook format, so existing receivers
 /// work unchanged.
@@ -229,7 +229,7 @@ fn summary(message: &GroupMessage, alerts: &[WebhookAlert<'_>]) -> String {
     // escaping makes each line five times as long (`&` becomes `&amp;`).
     const MAX_LINES: usize = 20;
     const MAX_LINE_BYTES: usize = 380;
-    let (mut explained, mut others) = (SortedMap::<_, (_, usize)>::new(), Vec::new());
+    let (mut explained, mut others) = (BTreeMap::<_, (_, usize)>::new(), Vec::new());
     for (reported, alert) in message.alerts().zip(alerts) {
         if let Some(fault) = &reported.fault {
             let key = (alert.status, reported.rank(), fault, alert.labels.get("alertname"));

@@ -20,7 +20,6 @@ use crate::rules::limits::{MAX_RULE_ALERTS, RESOLVED_RETENTION};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, HashMap};
 use tachometer_query::{InstantSample, Labels};
-use tachometer_support::sort;
 
 /// The state of an alert.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -201,7 +200,7 @@ pub(crate) fn advance(
         }
     }
     let mut new = Vec::from_iter(results);
-    sort::sort_by(&mut new, |a, b| a.0.cmp(&b.0));
+    new.sort_by(|a, b| a.0.cmp(&b.0));
     let omitted = new.len().saturating_sub(room);
     for (position, (labels, sample)) in new.into_iter().enumerate() {
         // A resolved alert starts again as a new one.
@@ -211,7 +210,7 @@ pub(crate) fn advance(
             update(alerts.entry(labels).or_insert(alert), sample);
         }
     }
-    sort::sort_by(&mut changes[ended_count..], |a, b| a.1.labels.cmp(&b.1.labels));
+    changes[ended_count..].sort_by(|a, b| a.1.labels.cmp(&b.1.labels));
     prune_resolved(alerts);
     (changes, omitted)
 }

@@ -7,13 +7,12 @@ use super::max_age::max_age_ms;
 use super::presence::reads_any;
 use super::replace::rules_of;
 use crate::rules::limits::RULE_OUTAGE_TOLERANCE;
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 use std::time::Duration;
 use tachometer_query::{Labels, Query};
-use tachometer_support::sorted_map::SortedMap;
 
 /// The output of recording rules, by the number of milliseconds until it is complete.
-type Delays = SortedMap<i64, HashSet<Labels>>;
+type Delays = BTreeMap<i64, HashSet<Labels>>;
 
 /// Returns the time until all inputs of `rule` are complete, or `None` if it reads none of `delays`.
 fn input_delay_ms(rule: &Rule, delays: &Delays) -> Option<i64> {
@@ -94,7 +93,7 @@ impl Rules {
                     .saturating_add(own_ms)
                     .saturating_add(fill_ms(&rule.query))
                     .min(duration_to_ms(RULE_OUTAGE_TOLERANCE));
-                delays.get_or_default(delay_ms).insert(rule.common_labels());
+                delays.entry(delay_ms).or_default().insert(rule.common_labels());
             }
         }
         delays

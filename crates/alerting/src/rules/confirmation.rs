@@ -21,7 +21,6 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use tachometer_query::syntax::{Inspect, Node};
 use tachometer_query::{Labels, Matcher, Query};
-use tachometer_support::sort;
 
 /// The functions whose result changes when samples stop arriving.
 const ABSENCE_FUNCTIONS: [&str; 5] =
@@ -133,9 +132,8 @@ impl RuleContext<'_> {
         alerts: &[&Alert],
         evidence: &Evidence,
     ) -> [OwnSeries<i64>; 2] {
-        let names: BTreeSet<&str> = sort::inserted(
-            alerts.iter().flat_map(|alert| alert.labels.iter().map(|(name, _)| name)),
-        );
+        let names: BTreeSet<&str> =
+            alerts.iter().flat_map(|alert| alert.labels.iter().map(|(name, _)| name)).collect();
         let (mut all, mut observed) = (OwnSeries::default(), OwnSeries::default());
         let mut recorded_metrics = evidence.recorded_metrics();
         let mut unread = vec![((usize::MAX, query), self.query_time_ms)];

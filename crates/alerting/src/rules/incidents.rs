@@ -13,7 +13,6 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use tachometer_query::Labels;
-use tachometer_support::sort;
 use tachometer_support::sync::Mutex;
 
 /// The file and the name of a rule group.
@@ -172,7 +171,7 @@ impl Ledgers {
         };
         let save_all = |ledger: &Arc<Ledger>| {
             let mut saved: Vec<_> = ledger.incidents.lock().values().map(save).collect();
-            sort::sort_by(&mut saved, |a, b| a.identity.labels.cmp(&b.identity.labels));
+            saved.sort_by(|a, b| a.identity.labels.cmp(&b.identity.labels));
             let leftovers = ledger.leftovers.lock();
             let leftovers = leftovers.iter().rev().map(|leftover| save(&leftover.incident));
             saved.extend(leftovers.filter(|saved| !saved.progress.open_at.is_empty()));

@@ -12,7 +12,6 @@ use tachometer_query::duration;
 use tachometer_query::syntax::Inspect;
 use tachometer_query::{METRIC_NAME, Query};
 use tachometer_support::input::Allowance;
-use tachometer_support::sort;
 
 /// How many times a byte of an expression counts towards [`MAX_RULE_FILE_EXPANDED_BYTES`]. A parsed
 /// expression takes more memory than its text.
@@ -391,7 +390,7 @@ impl Parser<'_> {
                 Err(reason) => self.fail(position, format!("{what} {name:?}: {reason}")),
             }
         }
-        sort::sort_by(&mut out, |a, b| a.0.cmp(&b.0));
+        out.sort_by(|a, b| a.0.cmp(&b.0));
         out
     }
 }

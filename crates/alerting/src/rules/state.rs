@@ -12,8 +12,6 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use tachometer_query::{Labels, MatchOp, Matcher};
 use tachometer_support::defaults::HISTORY_GAP;
-use tachometer_support::sort;
-use tachometer_support::sorted_map::SortedMap;
 
 /// The alerts and silences at one point in time. Created by [`Rules::state`] and consumed by
 /// [`Rules::restore`].
@@ -72,7 +70,7 @@ pub struct Restored {
 }
 
 fn to_map(labels: &Labels) -> BTreeMap<String, String> {
-    sort::inserted(labels.iter().map(|(name, value)| (name.to_owned(), value.to_owned())))
+    labels.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
 }
 
 /// Adjusts an alert for a gap of `elapsed_ms` without evaluations, for example while the process
@@ -150,7 +148,7 @@ impl Rules {
         let downtime_ms = now_ms.saturating_sub(state.saved_at_ms);
         let tolerance_ms = duration_to_ms(RULE_OUTAGE_TOLERANCE);
         let saved_count = state.alerts.len();
-        let mut by_origin = SortedMap::<Origin, BTreeMap<Labels, Alert>>::new();
+        let mut by_origin = BTreeMap::<Origin, BTreeMap<Labels, Alert>>::new();
         for saved in state.alerts.into_iter().filter(|_| downtime_ms <= tolerance_ms) {
             let mut alert = Alert {
                 labels: Labels::new(saved.labels),
@@ -164,7 +162,7 @@ impl Rules {
             };
             adjust_for_gap(&mut alert, downtime_ms);
             let SavedAlert { file, group, index, rule, expr, .. } = saved;
-            let alerts = by_origin.get_or_default(Origin { file, group, index, rule, expr });
+            let alerts = by_origin.entry(Origin { file, group, index, rule, expr }).or_default();
             alerts.insert(alert.labels.clone(), alert);
             restored.alerts += 1;
         }

@@ -29,7 +29,6 @@ use std::collections::{BTreeSet, HashSet};
 use tachometer_query::{
     Answer, Content, Labels, Matcher, Series, Settings, Source, interval, is_stale,
 };
-use tachometer_support::sort;
 
 /// A window that is longer than [`RULE_OUTAGE_TOLERANCE`] may lack this fraction of its samples.
 /// Otherwise, a short restart each day would keep a window of a day from ever being full.
@@ -95,9 +94,7 @@ impl WindowCheck<'_> {
         // Each window reads all series of a metric. The longest is the last to fill, so it usually
         // leaves no alert for the others.
         let mut all = Vec::from_iter(&windows.all);
-        sort::sort_by_key(&mut all, |(window, _)| {
-            (Reverse(window.length_ms(interval_ms)), metric_of(window))
-        });
+        all.sort_by_key(|(window, _)| (Reverse(window.length_ms(interval_ms)), metric_of(window)));
         let mut found = HashSet::new();
         for (window, hides_alerts) in all {
             // As in a query, the buckets of a native histogram add nothing to it.
@@ -304,5 +301,5 @@ fn label_names<'a>(
     alerts: impl Iterator<Item = &'a Labels>,
 ) -> BTreeSet<&'a str> {
     let names = alerts.flat_map(|labels| labels.iter().map(|(name, _)| name));
-    sort::inserted(names.filter(|name| !windows.rewritten.contains(*name)))
+    names.filter(|name| !windows.rewritten.contains(*name)).collect()
 }

@@ -9,11 +9,10 @@ use crate::finding::chain::{Fault, Halt, Reason, Symptom};
 use crate::finding::fault::Strength::{Gone, Recovered, Slow, Stuck};
 use crate::finding::fault::{NodeFault, duration};
 use crate::finding::{Finding, Node};
+use std::collections::BTreeMap;
 use tachometer_catalogue::hotstuff2::{Conduct, limits};
 use tachometer_catalogue::meaning::Topic;
 use tachometer_query::Labels;
-use tachometer_support::sort;
-use tachometer_support::sorted_map::SortedMap;
 
 /// A chain halts if validators with a third of the voting power do not vote. The margin allows for
 /// rounding when their shares are summed.
@@ -26,9 +25,9 @@ pub(crate) struct ChainFindings<'a> {
     /// The observers that are not [impaired](impairs). Only their reports of absent validators
     /// count, because an impaired node may not have read the messages that it was sent.
     unimpaired: Vec<(&'a Replica, &'a ChainStatus)>,
-    faults: SortedMap<&'a str, Fault>,
+    faults: BTreeMap<&'a str, Fault>,
     /// The finding for each entry of `faults`, filled in once all faults are known.
-    faulty: SortedMap<&'a str, Finding>,
+    faulty: BTreeMap<&'a str, Finding>,
     pub halt: Option<Finding>,
     slow_network: Option<Finding>,
     violation: Option<Finding>,
@@ -48,7 +47,7 @@ impl<'a> ChainFindings<'a> {
         let runs = |(it, _): &(&Replica, _)| !it.is_stopped && !evidence.is_unscraped(it);
         let mut observers: Vec<_> = visible.clone().filter(runs).collect();
         let heard = |status: &ChainStatus| status.heard_power.unwrap_or(THIRD);
-        sort::sort_by(&mut observers, |a, b| heard(b.1).total_cmp(&heard(a.1)));
+        observers.sort_by(|a, b| heard(b.1).total_cmp(&heard(a.1)));
 
         let violation = visible.clone().find_map(|(it, status)| {
             let (id, kind) = (&it.id, status.violation.as_ref()?);
@@ -66,8 +65,8 @@ impl<'a> ChainFindings<'a> {
             evidence,
             observers,
             unimpaired: Vec::new(),
-            faults: SortedMap::new(),
-            faulty: SortedMap::new(),
+            faults: BTreeMap::new(),
+            faulty: BTreeMap::new(),
             halt: None,
             slow_network,
             violation,

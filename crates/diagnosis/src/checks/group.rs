@@ -15,12 +15,10 @@ use crate::finding::fault::{
     Starvation, Strength, Unexplained,
 };
 use crate::finding::{Finding, Node};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use tachometer_catalogue::thresholds::{
     ERROR_SHARE, FAILED_SHARE, LEADER_CHANGES, PAUSED_SHARE, PEER_RATIO,
 };
-use tachometer_support::sort;
-use tachometer_support::sorted_map::SortedMap;
 
 /// A node that stops once can account for at most this many changes of leader.
 const CHANGES_PER_STOP: f64 = 2.0;
@@ -47,14 +45,14 @@ const CLEARLY_WORSE: f64 = 3.0;
 /// The findings about one group.
 pub(crate) struct GroupFindings<'a> {
     pub evidence: &'a Evidence,
-    pub replicas: SortedMap<&'a str, &'a Replica>,
+    pub replicas: BTreeMap<&'a str, &'a Replica>,
     /// Stand-ins for the members that have no series of this group, by ID. Each is the member's
     /// remainder: the series that all groups on its node share.
-    pub peer_remainders: SortedMap<&'a str, &'a Replica>,
+    pub peer_remainders: BTreeMap<&'a str, &'a Replica>,
     /// The leader that serves the group.
     pub serving: Option<&'a Replica>,
     /// The findings by the ID of the faulty node.
-    pub faulty: SortedMap<&'a str, Finding>,
+    pub faulty: BTreeMap<&'a str, Finding>,
     /// A problem that cannot be attributed to one node.
     pub unattributed: Option<Finding>,
     /// Whether `unattributed` is about too much work, which makes every stage of a request look
@@ -65,10 +63,10 @@ pub(crate) struct GroupFindings<'a> {
 impl<'a> GroupFindings<'a> {
     pub fn new(evidence: &'a Evidence, group: usize) -> Self {
         let members = evidence.members(group);
-        let replicas: SortedMap<_, _> =
+        let replicas: BTreeMap<_, _> =
             members.clone().map(|replica| (&*replica.id, replica)).collect();
         let peer_remainders = evidence.peer_remainders(group);
-        let mut faulty: SortedMap<&str, Finding> =
+        let mut faulty: BTreeMap<&str, Finding> =
             (members.clone().chain(peer_remainders.values().copied()))
                 .filter_map(|replica| Some((&*replica.id, of_replica(evidence, replica)?)))
                 .collect();
@@ -80,7 +78,7 @@ impl<'a> GroupFindings<'a> {
             processes.filter(|it| it.is_absent() || it.keeps_restarting()).collect();
         // A retired target may have had the same ID as a current one. Sort the processes so that
         // the most recently lost one comes last, and its finding overwrites the others.
-        sort::sort_by_key(&mut lost, |process| (process.failure.is_some(), process.recency));
+        lost.sort_by_key(|process| (process.failure.is_some(), process.recency));
         for process in lost {
             let is_known = |(peer, id): &(&Replica, &str)| {
                 let is_followed = process.keeps_restarting() && peer.follows(id);
@@ -181,7 +179,7 @@ impl<'a> GroupFindings<'a> {
         // elections on its own.
         let of_majority = |count: &dyn Fn(&Replica) -> f64| {
             let mut counts: Vec<_> = voters.iter().map(|replica| count(replica)).collect();
-            sort::sort_by(&mut counts, f64::total_cmp);
+            counts.sort_by(f64::total_cmp);
             counts.get(counts.len().saturating_sub(1) / 2).copied().unwrap_or_default()
         };
         let changes = of_majority(&|it| if it.has_new_leader { it.leader_changes } else { 0.0 });
@@ -239,7 +237,7 @@ impl GroupFindings<'_> {
                 && self.faulty.get(id).is_none_or(|it| it.strength == Strength::Undecided)
         };
         let members = origin.members.iter().chain(origin.followers.keys()).map(String::as_str);
-        let unseen: BTreeSet<_> = sort::inserted(members.filter(is_unseen));
+        let unseen: BTreeSet<_> = members.filter(is_unseen).collect();
         let targets = &self.evidence.unidentified;
         if self.serving.is_some() || unseen.is_empty() || targets.is_empty() {
             return None;

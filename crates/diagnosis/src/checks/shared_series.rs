@@ -13,7 +13,6 @@ use crate::finding::merge::Merged;
 use crate::finding::{Extent, Finding, Node, Subject};
 use std::collections::{BTreeSet, HashMap};
 use tachometer_catalogue::raft::rows::EXAMPLES;
-use tachometer_support::sort;
 
 /// A symptom, the replica that shows it, and the finding that explains it.
 pub(crate) struct Case<'a> {
@@ -136,7 +135,7 @@ fn extent(evidence: &Evidence, cases: &[&Case<'_>]) -> Option<Extent> {
     let finding = &cases.first()?.finding;
     let cases = cases.iter().filter(|case| case.is_affected);
     let names: BTreeSet<_> =
-        sort::inserted(cases.clone().filter_map(|it| it.origin?.promoted.as_deref()));
+        cases.clone().filter_map(|it| it.origin?.promoted.as_deref()).collect();
     let mut counted = match &finding.node {
         Some(node) => groups_of(evidence, finding, node)?,
         None => 0.0,

@@ -12,7 +12,6 @@ use tachometer_catalogue::hotstuff2::Conduct;
 use tachometer_catalogue::thresholds::{Latencies, PEER_RATIO};
 use tachometer_query::Labels;
 use tachometer_support::late;
-use tachometer_support::sorted_map::SortedMap;
 
 /// The conditions that can keep a replica from responding to a leader, even over a good link.
 const SILENCING: [&str; 7] =
@@ -94,7 +93,7 @@ pub(crate) struct Replica {
     /// leader until there is another.
     pub is_learner: bool,
     /// The age of the oldest operation in progress, by kind.
-    pub stalled: SortedMap<String, f64>,
+    pub stalled: BTreeMap<String, f64>,
     /// For how many seconds the replica's loop has not run, although it should have.
     pub loop_stalled: f64,
     /// For how many seconds the replica's loop has not run, if it reports that. The loop may just
@@ -122,7 +121,7 @@ pub(crate) struct Replica {
     /// The number of Raft snapshots that the replica has failed to send in the last minute.
     pub failed_snapshots: f64,
     /// The followers by ID. Empty unless the replica is a leader.
-    pub followers: SortedMap<String, Follower>,
+    pub followers: BTreeMap<String, Follower>,
     /// Whether the replica's round trips to its followers have been slow ever since it started.
     pub has_only_slow_links: bool,
     pub commits_per_second: f64,
@@ -138,7 +137,7 @@ pub(crate) struct Replica {
     /// replica has lately served requests.
     pub surge: f64,
     /// The seconds per second that the slowest recent writes spent in each stage.
-    pub slow_stages: SortedMap<String, f64>,
+    pub slow_stages: BTreeMap<String, f64>,
 }
 
 /// The recent appends or applies of a replica.
@@ -196,7 +195,7 @@ pub(crate) struct Requests {
     pub median: f64,
     pub error_share: f64,
     /// The seconds per second that all successful requests together spent in each stage.
-    pub stages: SortedMap<String, f64>,
+    pub stages: BTreeMap<String, f64>,
 }
 
 /// A leader's view of one follower.
@@ -235,11 +234,11 @@ pub(crate) struct ChainStatus {
     pub spare_power: Option<f64>,
     /// The share of the voting power that the node has heard from in a view that has just failed.
     pub heard_power: Option<f64>,
-    pub powers: SortedMap<String, f64>,
+    pub powers: BTreeMap<String, f64>,
     /// The validators that miss their duties.
-    pub absent: SortedMap<String, Conduct>,
+    pub absent: BTreeMap<String, Conduct>,
     /// A kind of recent misbehaviour, by validator.
-    pub misbehaviors: SortedMap<String, String>,
+    pub misbehaviors: BTreeMap<String, String>,
     /// The kind of a safety violation that the node has seen since it started.
     pub violation: Option<String>,
     /// The node's median round trip to its nearest peer, if even that is slow.
@@ -269,11 +268,11 @@ impl ChainStatus {
 /// series that its groups share. A count of 0 may have no entry.
 #[derive(Debug, Default)]
 pub(crate) struct Counts {
-    pub by_condition: SortedMap<String, f64>,
+    pub by_condition: BTreeMap<String, f64>,
     /// The number of groups that the node serves as leader, by the ID of each of their members.
-    pub served: SortedMap<String, f64>,
+    pub served: BTreeMap<String, f64>,
     /// The number of groups that the node leads, by the ID of a follower that is silent in them.
-    pub awaiting: SortedMap<String, f64>,
+    pub awaiting: BTreeMap<String, f64>,
     /// The number of the node's groups that no visible leader serves.
     pub unserved: f64,
     pub shares: f64,
@@ -380,7 +379,7 @@ pub(crate) struct Evidence {
     /// The processes of Raft nodes by their instance and cluster.
     pub processes: BTreeMap<(String, Vec<String>), Process>,
     /// A fleet's targets that cannot be scraped and have no known Raft ID.
-    pub unidentified: SortedMap<String, ScrapeFailure>,
+    pub unidentified: BTreeMap<String, ScrapeFailure>,
     pub roster: Arc<Roster>,
     pub relays: Relays,
     /// The index of each replica, by the values of [`Roster::replica_labels`]. The first replica of
@@ -626,14 +625,14 @@ impl Evidence {
     /// A group in which `id` is silent may then not exist on that node yet, or any more.
     pub fn is_heard_by(&self, leader: &Replica, id: &str) -> bool {
         let Some((_, counts)) = self.remainder(&leader.cluster, &leader.id) else { return false };
-        let of = |groups: &SortedMap<String, f64>| groups.get(id).copied().unwrap_or_default();
+        let of = |groups: &BTreeMap<String, f64>| groups.get(id).copied().unwrap_or_default();
         of(&counts.served) > of(&counts.awaiting) + counts.most(&["idle"])
     }
 
     /// Returns a stand-in for each known member of `group` that has no series of this group, by ID.
     /// The stand-in is the member's remainder: the series that all groups on its node share.
-    pub fn peer_remainders(&self, group: usize) -> SortedMap<&str, &Replica> {
-        let mut peer_remainders = SortedMap::new();
+    pub fn peer_remainders(&self, group: usize) -> BTreeMap<&str, &Replica> {
+        let mut peer_remainders = BTreeMap::new();
         for replica in self.members(group).filter(|replica| replica.promoted.is_some()) {
             for id in replica.members.iter().chain(replica.followers.keys()) {
                 if self.members(group).all(|member| member.id != *id)

@@ -6,7 +6,6 @@ use super::fault::{NodeFault, duration, percent};
 use super::{Finding, Node};
 use crate::evidence::Replica;
 use tachometer_catalogue::hotstuff2::Conduct;
-use tachometer_support::sort;
 
 /// The most validators that a sentence names.
 const MAX_NAMES: usize = 5;
@@ -214,7 +213,7 @@ fn share(power: f64) -> String {
 
 /// Names validators, the most powerful first, as in "validators c and d, with 40 % of the power,".
 fn list(mut validators: Vec<(&str, f64)>) -> String {
-    sort::sort_by(&mut validators, |a, b| b.1.total_cmp(&a.1));
+    validators.sort_by(|a, b| b.1.total_cmp(&a.1));
     let power = share(validators.iter().map(|(_, power)| power).sum());
     let names: Vec<_> = validators.iter().map(|(name, _)| *name).collect();
     let names = match &names[..] {

@@ -4,7 +4,7 @@ use super::fault::{duration, percent};
 use super::{Finding, Node};
 use crate::evidence::{ChainStatus, Evidence, Operations, Process, Replica, Work, dominant};
 use crate::interval::Interval;
-use tachometer_support::sorted_map::SortedMap;
+use std::collections::BTreeMap;
 
 /// The most replicas whose measurements are listed for one finding.
 const MAX_REPLICAS: usize = 7;
@@ -40,7 +40,7 @@ fn fact(value: f64, text: impl Fn(f64) -> String) -> Option<String> {
 }
 
 /// Returns the stage in which requests spend most of their time, if they are `slow`.
-fn main_stage(requests: &str, slow: f64, stages: &SortedMap<String, f64>) -> Option<String> {
+fn main_stage(requests: &str, slow: f64, stages: &BTreeMap<String, f64>) -> Option<String> {
     let stage = dominant(stages.iter()).filter(|_| slow > 0.0)?;
     let share = percent(stages[stage] / stages.values().sum::<f64>());
     Some(format!("{requests} spend {share} in {stage}"))

@@ -7,11 +7,9 @@
 
 use super::roles::{Roles, USUAL_NODE_LABELS, id_of, is_identity};
 use crate::{Run, Samples};
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use tachometer_catalogue::labels::GROUP_LABELS;
 use tachometer_query::{Labels, QueryError, is_label_name};
-use tachometer_support::sort;
-use tachometer_support::sorted_map::SortedMap;
 
 /// The most missing members that are looked for. Each search reads all replicas.
 const MAX_SEARCHES: usize = 32;
@@ -62,7 +60,7 @@ impl<'a> Inference<'a> {
     /// Returns the labels that may be given a role, and in which the replicas differ.
     fn varying(&self) -> BTreeSet<&'a str> {
         let others = self.replicas.iter().flat_map(|it| differences(self.replicas[0], it));
-        sort::inserted(others.filter(|name| self.given.leaves_open(name)))
+        others.filter(|name| self.given.leaves_open(name)).collect()
     }
 
     /// Whether reading more memberships (`raft_node_state`) than those in `states` could change
@@ -81,11 +79,11 @@ impl<'a> Inference<'a> {
     /// Whether a group's replicas under different values of the label `place` list no ID in common.
     /// Returns `None` if no group has memberships under two values.
     fn are_disjoint(roles: &Roles, place: &str, states: &Samples) -> Option<bool> {
-        let mut groups: HashMap<Key<'_>, SortedMap<_, BTreeSet<_>>> = HashMap::new();
+        let mut groups: HashMap<Key<'_>, BTreeMap<_, BTreeSet<_>>> = HashMap::new();
         for (mut labels, ids) in members(states).into_iter().filter(|(_, ids)| ids.len() > 1) {
             let place = labels.iter().copied().find(|(name, _)| *name == place);
             labels.retain(|(name, _)| !roles.is_node(name));
-            groups.entry(labels).or_default().get_or_default(place).extend(ids);
+            groups.entry(labels).or_default().entry(place).or_default().extend(ids);
         }
         let spread = groups.values().filter(|places| places.len() > 1);
         spread
@@ -125,7 +123,7 @@ impl<'a> Inference<'a> {
             }
         }
         let kept = earlier.node.iter().map(String::as_str);
-        let kept = sort::inserted(kept.filter(|name| roles.leaves_open(name)));
+        let kept = kept.filter(|name| roles.leaves_open(name)).collect();
         // Try both with and without the earlier roles, and keep the result with fewer groups. The
         // earlier roles may be wrong, if only some of the replicas were visible then.
         let starts = [self.joined(&roles, &kept), Some(roles)].into_iter().flatten();
@@ -202,12 +200,12 @@ impl<'a> Inference<'a> {
             let ids = members.get(&replica_key(replica)).into_iter().flatten();
             ids.filter(move |id| lacks(replica, id)).map(move |id| (replica, *id))
         });
-        let mut found = SortedMap::new();
+        let mut found = BTreeMap::new();
         for (replica, id) in missing.take(MAX_SEARCHES) {
             let own_id = id_of(replica);
             for &other in self.replicas.iter().filter(|it| id_of(it) == id && lacks(it, own_id)) {
                 let names: BTreeSet<_> =
-                    sort::inserted(differences(replica, other).filter(|it| !roles.is_node(it)));
+                    differences(replica, other).filter(|it| !roles.is_node(it)).collect();
                 // Accept `other` if it lists this replica, or if it is dead and its membership is
                 // unknown.
                 let agrees =

@@ -19,7 +19,6 @@ use roles::Roles;
 use std::collections::{BTreeSet, HashSet};
 use tachometer_catalogue::labels::{GROUP_LABELS, REPLICA_LABELS};
 use tachometer_query::{Labels, QueryError, is_label_name};
-use tachometer_support::sort;
 
 /// A query for the scrape targets that relay other processes' series (see [`Relays`]). It reads
 /// series that only a relay has about other processes. The label `exported_instance` alone proves
@@ -107,7 +106,7 @@ impl Roster {
             self.identities.windows(2).any(|pair| pair[0].get(name) != pair[1].get(name))
         };
         let names = self.replica_labels.iter().filter(|name| is_label_name(name));
-        sort::inserted(names.filter(varies).cloned())
+        names.filter(varies).cloned().collect()
     }
 
     pub fn naming(&self) -> Naming {
@@ -178,7 +177,7 @@ impl Roster {
             processes: processes.cloned().collect(),
             clusters: identities.iter().map(|labels| values(labels, &cluster_labels)).collect(),
             dividing_label: candidates.map(with_count).max_by_key(|(_, count)| *count),
-            replica_labels: sort::inserted(replica_labels.into_iter().map(str::to_owned)),
+            replica_labels: replica_labels.into_iter().map(str::to_owned).collect(),
             group_labels: group_labels.into_iter().map(str::to_owned).collect(),
             shared_processes,
             identities,

@@ -11,7 +11,6 @@ use crate::{Run, Samples};
 use tachometer_catalogue::served::{PROMOTED_REPLICAS, unserved_groups};
 use tachometer_catalogue::thresholds::DEFAULT_LATENCY;
 use tachometer_query::{Labels, QueryError};
-use tachometer_support::sort;
 
 /// The series that is recorded for each metric that a node of another system, such as etcd, lacks.
 /// The rules that translate that system's metrics record it. The label `series` names the metric,
@@ -125,7 +124,7 @@ pub(crate) fn missing(least: u8, run: Run<'_>) -> Result<Vec<String>, QueryError
         let noun = if *count == 1.0 { "node" } else { "nodes" };
         format!("{series} is missing for {count} {noun}, so {check} would not show. Let the scraper keep it.")
     }));
-    sort::sort(&mut sentences);
+    sentences.sort();
     Ok(sentences)
 }
 

@@ -20,7 +20,6 @@ use std::sync::Arc;
 use std::time::Duration;
 use tachometer_kernel::time::Instant;
 use tachometer_kernel::{census, prefetch};
-use tachometer_support::sort;
 use tachometer_support::worker::{Mailbox, Worker};
 
 /// [`CALLBACK_TIMEOUT`] is split into this many short waits. If the whole process is suspended,
@@ -268,7 +267,7 @@ impl Callbacks {
         let names = self.blocked.iter().map(|(callback, _)| callback.name());
         let unnamed = "a built-in collector or a `before_snapshots` callback";
         let mut names = Vec::from_iter(names.map(|name| name.unwrap_or(unnamed)));
-        sort::sort(&mut names);
+        names.sort();
         names.dedup();
         let limit_note = if self.blocked.len() >= MAX_BLOCKED_CALLBACKS {
             "; too many are blocked to call any other callback"

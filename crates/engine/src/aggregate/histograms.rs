@@ -11,7 +11,7 @@ use super::{float_histogram, paired};
 use crate::logging::{Level, log_message};
 use crate::registry::omitted::Omitted;
 use crate::{Definition, HistogramSnapshot, Kind, Precision, Unit};
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_kernel::cut::Cutter;
@@ -23,7 +23,6 @@ use tachometer_model::layout::{FamilyLayout, Layout, SeriesLayout, ValueSource};
 use tachometer_model::snapshot::bucket_delta::BucketDeltas;
 use tachometer_model::snapshot::columns::{Columns, HistogramRow, SpareRows};
 use tachometer_model::snapshot::histogram::HistogramExt as _;
-use tachometer_support::sorted_map::SortedMap;
 use tachometer_support::sync::ForkLock;
 
 /// The version of a row that has not been read yet.
@@ -277,10 +276,10 @@ fn read_changed(
 /// the default bounds. Whoever chooses bounds expects such values.
 #[cold]
 fn warn_if_beyond_default_bounds(definition: &Definition) {
-    static WARNED: ForkLock<SortedMap<String, ()>> = ForkLock::new(SortedMap::new());
+    static WARNED: ForkLock<BTreeSet<String>> = ForkLock::new(BTreeSet::new());
     let Definition { name, .. } = definition;
     let bounds = definition.bounds();
-    if are_default_bounds(bounds) && WARNED.lock().insert(name.clone(), ()).is_none() {
+    if are_default_bounds(bounds) && WARNED.lock().insert(name.clone()) {
         let message = format!(
             "the histogram {name:?} has a value above its last bound, {}, so `histogram_quantile` \
              over its buckets cannot be greater than that; give it buckets that reach further",

@@ -5,13 +5,13 @@ use crate::budget::cpu;
 use crate::degraded::{Condition, Conditions, Part};
 use crate::logging::{Level, log_message};
 use crate::{Registry, Snapshot, Value};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tachometer_kernel::{Statistic, refs, statistic};
 use tachometer_model::snapshot::straggler::delay_message;
 use tachometer_model::snapshot::{REJECTED_RECORDS, SnapshotExt as _};
-use tachometer_support::sorted_map::SortedMap;
 
 /// The counter of updates that adapters could not record unchanged, with the labels `facade` and
 /// `reason`. `facade` names the adapter. Monitoring is degraded while the counter increases.
@@ -75,7 +75,7 @@ impl Losses {
                 // Families may have filled up before the engine started.
                 pending_searches: 1,
                 last_search: None,
-                counts: SortedMap::new(),
+                counts: BTreeMap::new(),
                 condition: condition("new label values no longer overflow their family"),
                 refusals: condition("families no longer drop gauges or totals"),
             },
@@ -173,7 +173,7 @@ struct FullFamilies {
     /// When the last search ran, on the engine's monotonic clock.
     last_search: Option<Duration>,
     /// The sum over the overflow series of each family at the last search.
-    counts: SortedMap<String, u64>,
+    counts: BTreeMap<String, u64>,
     condition: Condition,
     /// Raised for gauges and totals, which have no overflow series.
     refusals: Condition,
@@ -221,7 +221,7 @@ impl FullFamilies {
                 // counter instead. Any overflow in the process then counts as a change.
                 _ => self.overflows.last_value,
             };
-            let sum = self.counts.get_or_default(definition.name.clone());
+            let sum = self.counts.entry(definition.name.clone()).or_default();
             *sum = sum.wrapping_add(count);
         }
 

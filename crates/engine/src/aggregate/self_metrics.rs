@@ -17,6 +17,7 @@ use crate::{
     Buckets, Counter, EnumFamily, Error, FamilyOf, Gauge, Histogram, Kind, LabelEnum as _,
     MetricBuilder, Snapshot, Straggler, Unit,
 };
+use std::collections::BTreeMap;
 use std::time::Duration;
 use tachometer_kernel::Statistic::{
     DroppedExemplars, LostRecords, OverflowRecords, OverflowSeries,
@@ -24,7 +25,6 @@ use tachometer_kernel::Statistic::{
 use tachometer_kernel::cut::Cut;
 use tachometer_kernel::sync::barrier;
 use tachometer_kernel::{Statistic, Usage};
-use tachometer_support::sorted_map::SortedMap;
 
 /// A metric whose presence shows that self-monitoring is enabled.
 const SNAPSHOTS_METRIC: &str = "tachometer_generations_total";
@@ -197,7 +197,7 @@ impl SelfMetrics {
         &self,
         snapshot: &Snapshot,
         waited: Duration,
-        gauges: &mut SortedMap<String, Gauge>,
+        gauges: &mut BTreeMap<String, Gauge>,
     ) {
         let last_gauges = std::mem::take(gauges);
         for gauge in last_gauges.values() {

@@ -18,7 +18,6 @@ use tachometer_model::definition::DefinitionExt as _;
 use tachometer_model::layout::ValueSource;
 use tachometer_model::snapshot::REJECTED_RECORDS;
 use tachometer_model::summary::settings_of;
-use tachometer_support::sort;
 
 impl Registry {
     /// Registers one series for each label set in `combinations`, in neighbouring slots, or finds
@@ -284,7 +283,7 @@ pub(super) fn retry_after_reclaim<T>(register: impl Fn() -> Result<T, Error>) ->
 /// under the same labels.
 fn check_distinct(definition: &Definition, labels: &[Vec<(&str, &str)>]) -> Result<(), Error> {
     let mut sorted: Vec<_> = labels.iter().collect();
-    sort::sort(&mut sorted);
+    sorted.sort();
     let Some(pair) = sorted.windows(2).find(|pair| pair[0] == pair[1]) else { return Ok(()) };
     let reason = format!(
         "two of its series have the labels {:?}; give each variant of a label enum a distinct value",

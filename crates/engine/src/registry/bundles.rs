@@ -6,14 +6,14 @@
 
 use super::pruning::Pruning;
 use crate::declaration::Bundle;
+use std::collections::BTreeMap;
 use std::sync::Arc;
-use tachometer_support::sorted_map::SortedMap;
 
 const MIN_PREFIXES_TO_PRUNE: usize = 64;
 
 #[derive(Debug, Default)]
 pub(super) struct Bundles {
-    by_prefix: SortedMap<String, Declarations>,
+    by_prefix: BTreeMap<String, Declarations>,
     pruning: Pruning<MIN_PREFIXES_TO_PRUNE>,
     next_position: u64,
 }
@@ -33,7 +33,7 @@ struct Declarations {
 impl Bundles {
     /// Returns all declarations, in the order of their registration.
     pub(super) fn to_vec(&self) -> Vec<Arc<Bundle>> {
-        let mut ordered = SortedMap::new();
+        let mut ordered = BTreeMap::new();
         for declared in self.by_prefix.values() {
             ordered.extend(declared.positions.iter().copied().zip(&declared.bundles));
         }
@@ -50,7 +50,7 @@ impl Bundles {
 
     /// Lists `bundle`, unless it is already listed or is one of tachometer's own.
     pub(super) fn add(&mut self, bundle: &Bundle, source: Option<usize>) {
-        let declared = self.by_prefix.get_or_default(bundle.prefix().to_owned());
+        let declared = self.by_prefix.entry(bundle.prefix().to_owned()).or_default();
         declared.sources.extend(source);
         declared.is_permanent |= source.is_none();
         if !bundle.prefix().starts_with("tachometer_")

@@ -12,7 +12,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher, Hash};
 use std::sync::{Arc, Weak};
 use tachometer_model::layout::Labels;
-use tachometer_support::sorted_map::SortedMap;
 
 /// A value that is [attached](super::attached::attached) to a scope.
 #[derive(Debug)]
@@ -37,7 +36,7 @@ pub(super) struct ScopeContents {
     /// The families with dynamic labels.
     pub(super) families: Vec<Arc<DynamicFamily>>,
     /// By their keys in the registry's list of collectors.
-    pub(super) collectors: SortedMap<u64, Item>,
+    pub(super) collectors: BTreeMap<u64, Item>,
     /// The gauge callbacks that [stand by](super::standby), oldest first.
     pub(super) standby: Vec<Arc<Registration>>,
     /// Sorted by key.

@@ -23,7 +23,7 @@ impl RegistryInner {
         loop {
             // Scan in chunks, so that the lock is held only briefly.
             let tables = self.lock();
-            let rest = tables.converted_histograms.starting_at(resume_at.as_deref().unwrap_or(""));
+            let rest = tables.converted_histograms.range(resume_at.clone().unwrap_or_default()..);
             let mut without_durations = Vec::new();
             resume_at = None;
             for (index, (name, paired_definition)) in rest.enumerate() {

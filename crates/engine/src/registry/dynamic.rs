@@ -54,7 +54,6 @@ use tachometer_kernel::table::{Hashed, Table};
 use tachometer_model::Definition;
 use tachometer_model::durations::DurationScale;
 use tachometer_model::layout::Labels;
-use tachometer_support::sort::insertion_sort;
 
 /// A family with dynamic labels.
 #[derive(Debug)]
@@ -396,7 +395,7 @@ impl DynamicFamily {
         let names = self.config.label_names.iter().map(String::as_str);
         let labels = names.zip(texts.iter().map(AsRef::as_ref));
         let mut labels: Vec<_> = labels.filter(|(_, value)| !value.is_empty()).collect();
-        insertion_sort(&mut labels);
+        labels.sort_unstable();
         labels
     }
 

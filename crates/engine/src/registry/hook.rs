@@ -2,9 +2,9 @@
 
 use crate::Definition;
 use std::any::Any;
+use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use tachometer_model::layout::{GaugeCallback, Labels};
-use tachometer_support::sorted_map::SortedMap;
 
 /// The number of consecutive IDs whose hooks share a chunk.
 const IDS_PER_CHUNK: u64 = 128;
@@ -48,7 +48,7 @@ crate::debug! { Callback {} CollectorHook {} }
 /// of copying each hook. A chunk is copied only if it changes during that snapshot.
 #[derive(Debug, Default)]
 pub(super) struct Hooks {
-    chunks: SortedMap<u64, Arc<Vec<CollectorHook>>>,
+    chunks: BTreeMap<u64, Arc<Vec<CollectorHook>>>,
     next_id: u64,
 }
 
@@ -57,7 +57,7 @@ impl Hooks {
     pub(super) fn push(&mut self, create: impl FnOnce(u64) -> CollectorHook) -> u64 {
         let id = self.next_id;
         self.next_id += 1;
-        Arc::make_mut(self.chunks.get_or_default(id / IDS_PER_CHUNK)).push(create(id));
+        Arc::make_mut(self.chunks.entry(id / IDS_PER_CHUNK).or_default()).push(create(id));
         id
     }
 

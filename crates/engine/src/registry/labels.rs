@@ -4,7 +4,6 @@ use crate::limits::MAX_LABELS;
 use tachometer_model::layout::Labels;
 use tachometer_model::names::{check_label_name, check_label_value};
 use tachometer_model::{Error, Kind};
-use tachometer_support::sort::insertion_sort;
 
 /// Validates labels and returns their canonical form: sorted by name, without those whose value is
 /// empty.
@@ -35,7 +34,7 @@ pub(super) fn check_and_sort<S: AsRef<str> + Ord>(
         check_label_name(name.as_ref(), kind)?;
         check_label_value(name.as_ref(), value.as_ref())?;
     }
-    insertion_sort(labels);
+    labels.sort_unstable();
     for (index, (name, _)) in labels.iter().enumerate() {
         let is_repeated = labels.get(index + 1).is_some_and(|next| next.0 == *name);
         if is_repeated || scope.iter().any(|other| other.0 == name.as_ref()) {

@@ -1,20 +1,20 @@
 //! Data that only a few registrations have, and that is therefore stored outside of them.
 
 use super::Registration;
+use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
-use tachometer_support::sorted_map::SortedMap;
 
 /// A value for each of some registrations, by serial number. It does not keep them alive.
 #[derive(Debug)]
 pub(super) struct Notes<T> {
-    notes: SortedMap<u64, (Weak<Registration>, T)>,
+    notes: BTreeMap<u64, (Weak<Registration>, T)>,
     /// At this size, the notes of dropped registrations are removed.
     prune_at_len: usize,
 }
 
 impl<T> Default for Notes<T> {
     fn default() -> Self {
-        Notes { notes: SortedMap::new(), prune_at_len: 0 }
+        Notes { notes: BTreeMap::new(), prune_at_len: 0 }
     }
 }
 

@@ -19,11 +19,11 @@
 
 use super::pruning::Pruning;
 use super::registration::Registration;
+use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, Weak};
 use tachometer_model::layout::{Labels, next_id};
-use tachometer_support::sorted_map::SortedMap;
 
 /// The number of claims that are kept without looking for dead ones.
 const MIN_CLAIMS_TO_PRUNE: usize = 8;
@@ -181,12 +181,12 @@ impl Item {
 }
 
 /// Keyed by the item, and by the address of the owner that has made the claim.
-type Claims = SortedMap<(Item, usize), Claim>;
+type Claims = BTreeMap<(Item, usize), Claim>;
 
 /// Adds `claim`, unless its owner has a later one of `item`.
 fn insert(claims: &mut Claims, item: Item, claim: Claim) {
     let (key, made_at) = ((item, Arc::as_ptr(&claim.made_by).addr()), claim.made_at);
-    let claim = claims.get_or_insert_with(key, || claim);
+    let claim = claims.entry(key).or_insert_with(|| claim);
     claim.made_at = claim.made_at.max(made_at);
 }
 
@@ -216,7 +216,7 @@ impl Owners {
     }
 
     fn claims_of(&self, item: Item) -> impl Iterator<Item = (&(Item, usize), &Claim)> {
-        self.claims.starting_at(&(item, 0)).take_while(move |(key, _)| key.0 == item)
+        self.claims.range((item, 0)..).take_while(move |(key, _)| key.0 == item)
     }
 
     pub(super) fn is_spared(&self, item: Item, spared: SparedBy<'_>) -> bool {

@@ -1,6 +1,6 @@
 //! Decides when to search a map for dead entries.
 
-use tachometer_support::sorted_map::SortedMap;
+use std::collections::BTreeMap;
 
 /// Prunes a map of more than `MIN` entries whenever it has doubled, which takes constant time for
 /// each insertion on average.
@@ -12,8 +12,8 @@ pub(super) struct Pruning<const MIN: usize> {
 impl<const MIN: usize> Pruning<MIN> {
     pub(super) fn run_if_due<K, V>(
         &mut self,
-        map: &mut SortedMap<K, V>,
-        prune: impl FnOnce(&mut SortedMap<K, V>),
+        map: &mut BTreeMap<K, V>,
+        prune: impl FnOnce(&mut BTreeMap<K, V>),
     ) {
         if map.len() > MIN.max(2 * self.len_after_pruning) {
             prune(map);

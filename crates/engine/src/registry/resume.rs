@@ -21,7 +21,7 @@ use super::resume_state::{is_below_baseline, was_reset};
 use super::scan::CHUNK_LEN;
 use super::{Registration, RegistryInner, Tables};
 use crate::Kind;
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -31,7 +31,6 @@ use tachometer_model::layout::{
     Baseline, FamilyLayout, Predecessor, SeriesLayout, Start, ValueSource, next_id,
 };
 use tachometer_model::snapshot::Columns;
-use tachometer_support::sorted_map::SortedMap;
 
 /// The number of times that a standalone counter in this process was reset, or was widened from an
 /// integer to a float. Relaxed: the count is accessed only under the cutter's lock.
@@ -135,7 +134,7 @@ impl RegistryInner {
     /// Only the oldest `ended_count` ended registrations are considered. The caller holds the
     /// cutter's lock.
     pub(crate) fn keep_final_values(&self, ended_count: usize, columns: &Columns) {
-        let (mut resumable, mut names) = (SortedMap::new(), BTreeSet::new());
+        let (mut resumable, mut names) = (BTreeMap::new(), BTreeSet::new());
         for start in (0..ended_count).step_by(CHUNK_LEN) {
             let tables = self.lock();
             let ended = tables.ended.range(start..ended_count.min(start + CHUNK_LEN));

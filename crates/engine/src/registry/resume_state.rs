@@ -6,10 +6,10 @@
 
 use super::borrowed_slots::{BorrowedSlots, StandaloneSeries};
 use super::registration::Registration;
+use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use tachometer_model::external::Baseline;
 use tachometer_model::layout::{Labels, Predecessor, Start};
-use tachometer_support::sorted_map::SortedMap;
 
 /// The resumption state of one registry.
 #[derive(Debug, Default)]
@@ -18,7 +18,7 @@ pub(super) struct ResumeState {
     /// the last snapshot.
     pub(super) discontinuities: u64,
     /// The series that were unregistered and still exist, each with its final state.
-    unregistered: SortedMap<UnregisteredKey, (Weak<dyn StandaloneSeries>, Predecessor)>,
+    unregistered: BTreeMap<UnregisteredKey, (Weak<dyn StandaloneSeries>, Predecessor)>,
     /// When `unregistered` reaches this size, the entries of dropped series are removed.
     prune_at_len: usize,
     /// The registrations that were given a baseline since the last snapshot.

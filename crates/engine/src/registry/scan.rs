@@ -88,7 +88,7 @@ impl RegistryInner {
         while start < end {
             let mut tables = self.lock();
             let entries = &mut list(&mut tables).entries;
-            let mut rest = entries.starting_at(&start).take_while(|(key, _)| **key < end).fuse();
+            let mut rest = entries.range(start..).take_while(|(key, _)| **key < end).fuse();
             for (key, entry) in rest.by_ref().take(CHUNK_LEN) {
                 match copy(*key, entry) {
                     Some(copy) => copies.push(copy),

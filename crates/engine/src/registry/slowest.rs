@@ -12,7 +12,6 @@ use tachometer_kernel::sync::forking::{ResetInChild, reset_in_children};
 use tachometer_kernel::sync::{Ordering, fence};
 use tachometer_model::layout::Layout;
 use tachometer_model::snapshot::slow::{SlowOperationParts, StagedMetric};
-use tachometer_support::sort;
 
 /// The number of records in a table. The records beyond [`SLOWEST_OPERATIONS`] are spares for
 /// concurrent insertions.
@@ -73,7 +72,7 @@ pub fn add_slow_operations(registry: &Registry, operations: Vec<SlowOperation>) 
     registry.inner.with_tables(|tables| {
         let all = &mut tables.external_operations;
         all.extend(operations);
-        sort::sort_by(all, |a, b| a.metric().cmp(b.metric()).then(b.duration().cmp(&a.duration())));
+        all.sort_by(|a, b| a.metric().cmp(b.metric()).then(b.duration().cmp(&a.duration())));
         let by_metric = all.chunk_by(|a, b| a.metric() == b.metric());
         *all = by_metric.flat_map(|same| same.iter().take(SLOWEST_OPERATIONS).cloned()).collect();
     });
@@ -185,9 +184,7 @@ impl DrainedOperations {
                 }
             }
         }
-        sort::sort_by_key(&mut operations, |operation| {
-            (Reverse(operation.duration()), operation.start())
-        });
+        operations.sort_by_key(|operation| (Reverse(operation.duration()), operation.start()));
         operations
     }
 }

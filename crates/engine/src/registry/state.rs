@@ -35,7 +35,6 @@ use tachometer_model::layout::{Labels, ValueSource, next_id};
 use tachometer_model::snapshot::Snapshot;
 use tachometer_model::summary::settings_of;
 use tachometer_model::{Definition, Error, Kind};
-use tachometer_support::sorted_map::SortedMap;
 
 /// The state that all clones and scopes of a registry share.
 #[derive(Debug, Default)]
@@ -74,7 +73,7 @@ pub(crate) struct Tables {
     /// The histograms that snapshots have with another definition, by name. For one whose series have
     /// a [pair of slots](tachometer_model::durations), the value is `None` until it has recorded a
     /// duration. The others have [explicit bounds](as_exported), or were [widened](super::widen).
-    pub(super) converted_histograms: SortedMap<String, Option<Arc<Definition>>>,
+    pub(super) converted_histograms: BTreeMap<String, Option<Arc<Definition>>>,
     pub(crate) omitted: super::omitted::Omitted,
     /// The registrations of each scope.
     pub(super) scopes: Scopes,

@@ -6,15 +6,15 @@
 use super::registration::Registration;
 use super::series::Series;
 use super::series_labels::{Labelled as _, SeriesLabels};
+use std::collections::BTreeMap;
 use tachometer_model::layout::Labels;
-use tachometer_support::sorted_map::SortedMap;
 
 /// The series that have the same labels, by their [serial number](Registration::serial_number).
-type Queue = SortedMap<u64, Series>;
+type Queue = BTreeMap<u64, Series>;
 
 /// The waiting series of one metric. No queue is empty.
 #[derive(Debug, Default)]
-pub(super) struct Waiting(SortedMap<Labels, Queue>);
+pub(super) struct Waiting(BTreeMap<Labels, Queue>);
 
 impl Waiting {
     pub(super) fn is_empty(&self) -> bool {
@@ -32,7 +32,7 @@ impl Waiting {
         first: u64,
     ) -> impl DoubleEndedIterator<Item = &'a Series> + use<'a> {
         let queue = if self.is_empty() { None } else { self.0.get(&labels.to_labels()) };
-        queue.into_iter().flat_map(move |queue| queue.starting_at(&first)).map(|(_, series)| series)
+        queue.into_iter().flat_map(move |queue| queue.range(first..)).map(|(_, series)| series)
     }
 
     /// The newest series that has `labels`.
@@ -41,7 +41,7 @@ impl Waiting {
     }
 
     pub(super) fn push(&mut self, series: Series) {
-        let queue = self.0.get_or_default(series.labels().to_labels());
+        let queue = self.0.entry(series.labels().to_labels()).or_default();
         queue.insert(series.registration.serial_number(), series);
     }
 

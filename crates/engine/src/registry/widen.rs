@@ -32,7 +32,7 @@ impl Registry {
         // The series may have ended, and another metric may have taken its name.
         let name = &definition.name;
         if tables.families.get(name).is_some_and(|family| family.definition == *definition)
-            && tables.converted_histograms.get(name).is_none()
+            && !tables.converted_histograms.contains_key(name)
         {
             tables.converted_histograms.insert(name.clone(), Some(Arc::new(widened(definition))));
             // The next layout follows the cut that has the first value, and must have the new kind.

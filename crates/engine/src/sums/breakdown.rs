@@ -18,10 +18,10 @@
 
 use super::amount::{Amount, can_add};
 use crate::{Definition, Exemplar, Kind, Moment};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_model::layout::{Identity, Labels};
-use tachometer_support::sorted_map::SortedMap;
 
 /// The current value of one exported series of a selected group.
 #[derive(Debug)]
@@ -67,9 +67,9 @@ pub(super) struct Breakdown {
     /// The start time of the remainder.
     pub(super) created: Duration,
     pub(super) remainder: Amount,
-    pub(super) shares: SortedMap<Labels, GroupShare>,
+    pub(super) shares: BTreeMap<Labels, GroupShare>,
     /// The monotonic removal time of each share that was removed within the last handover time.
-    removed_at: SortedMap<Labels, Duration>,
+    removed_at: BTreeMap<Labels, Duration>,
     pub(super) former_groups: FormerGroups,
 }
 
@@ -81,8 +81,8 @@ impl Breakdown {
             total: zero.clone(),
             created,
             remainder: zero.clone(),
-            shares: SortedMap::new(),
-            removed_at: SortedMap::new(),
+            shares: BTreeMap::new(),
+            removed_at: BTreeMap::new(),
             former_groups: FormerGroups { amount: zero, changed_at: created, label_number: 0 },
         }
     }
@@ -113,7 +113,7 @@ impl Breakdown {
     pub(super) fn update(
         &mut self,
         total: Amount,
-        mut readings: SortedMap<Labels, Reading>,
+        mut readings: BTreeMap<Labels, Reading>,
         now: Moment,
         handover: Duration,
     ) {

@@ -23,7 +23,6 @@ use tachometer_model::layout::{FamilyLayout, Labels, Layout, SeriesLayout, Serie
 use tachometer_model::snapshot::columns::HistogramRow;
 use tachometer_model::snapshot::histogram::HistogramExt as _;
 use tachometer_model::snapshot::{Columns, SnapshotExt as _};
-use tachometer_support::sort;
 
 /// A float sum that falls by less than this fraction has only been rounded differently.
 const MAX_ROUNDING_ERROR: f64 = 1e-9;
@@ -92,7 +91,7 @@ impl Plan {
             })
             .collect();
         let mut families: Vec<_> = source.families.iter().chain(&ended_families).collect();
-        sort::sort_by_key(&mut families, |family| &family.definition.name);
+        families.sort_by_key(|family| &family.definition.name);
 
         for family in families {
             let mut definition = family.definition.clone();

@@ -27,14 +27,12 @@ use crate::recent::RecentMax;
 use crate::worst::{Urgency, Worst, declared_series};
 use crate::{Snapshot, Value};
 use std::cmp::Ordering;
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_model::definition::is_cumulative;
 use tachometer_model::layout::{FamilyLayout, Layout};
 use tachometer_model::snapshot::SnapshotExt as _;
-use tachometer_support::sort;
-use tachometer_support::sorted_map::SortedMap;
 
 /// The fraction by which a score must exceed another to be clearly worse.
 const MARGIN: f64 = 0.25;
@@ -86,7 +84,7 @@ pub(super) struct Ranking {
     /// All groups, whether selected or not.
     groups: HashSet<String>,
     /// The selected groups, each with its worst rank within the hold time.
-    selected: SortedMap<String, RecentMax<Rank>>,
+    selected: BTreeMap<String, RecentMax<Rank>>,
     /// The groups whose [itemized](crate::declaration::Series::itemized) gauges are exported.
     troubled: HashSet<String>,
     challengers: Challengers,
@@ -102,7 +100,7 @@ impl Ranking {
         Ranking {
             layout_id: 0,
             groups: HashSet::new(),
-            selected: SortedMap::new(),
+            selected: BTreeMap::new(),
             troubled: HashSet::new(),
             challengers: Challengers::default(),
             scores: Scores::default(),
@@ -215,7 +213,7 @@ impl Ranking {
         let current = self.selected.keys().map(|group| (rank(group), group.clone())).collect();
         for (replaced, rank, group) in self.challengers.update(current, &candidates, now) {
             self.selected.remove(&replaced);
-            self.selected.get_or_default(group.clone()).advance(now, worst.hold, [rank]);
+            self.selected.entry(group.clone()).or_default().advance(now, worst.hold, [rank]);
         }
 
         candidates.retain(|(_, group)| !self.selected.contains_key(*group));
@@ -234,7 +232,7 @@ impl Ranking {
                 let Some(replaced) = outranked.map(|(_, name)| name.clone()) else { break };
                 self.selected.remove(&replaced);
             }
-            self.selected.get_or_default(group.clone()).advance(now, worst.hold, [rank]);
+            self.selected.entry(group.clone()).or_default().advance(now, worst.hold, [rank]);
         }
     }
 }
@@ -252,7 +250,7 @@ impl Challengers {
         candidates: &[(Rank, &'a String)],
         now: Duration,
     ) -> Vec<(String, Rank, &'a String)> {
-        sort::sort_by(&mut selected, |a, b| compare(b.0, a.0));
+        selected.sort_by(|a, b| compare(b.0, a.0));
         let (count, earlier) = (selected.len(), std::mem::take(&mut self.0));
         let mut replacements = Vec::new();
         for (worse_candidates, &(rank, group)) in candidates.iter().enumerate() {

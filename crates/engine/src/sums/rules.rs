@@ -15,7 +15,6 @@ use crate::{Definition, Kind};
 use std::sync::Arc;
 use tachometer_model::definition::is_cumulative;
 use tachometer_model::layout::{FamilyLayout, Labels, Layout};
-use tachometer_support::sort::insertion_sort;
 
 /// A label's name and value.
 type Label = (String, String);
@@ -149,7 +148,7 @@ impl<'a> Rule<'a> {
         {
             remaining.retain(|(name, _)| remainder_labels.iter().all(|label| label.0 != *name));
             remaining.extend(remainder_labels);
-            insertion_sort(&mut remaining);
+            remaining.sort_unstable();
         }
         remaining
     }

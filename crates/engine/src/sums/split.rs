@@ -24,8 +24,6 @@ use tachometer_model::layout::{
 };
 use tachometer_model::snapshot::columns::HistogramRow;
 use tachometer_model::snapshot::{Columns, SnapshotExt as _};
-use tachometer_support::sort;
-use tachometer_support::sorted_map::SortedMap;
 
 /// The state that one reader keeps between exports: which groups are selected as the worst, and a
 /// [`Breakdown`] that divides each sum between those groups and the remainder.
@@ -120,7 +118,7 @@ impl Splitter {
             };
             replacements.extend(series.iter().map(|entry| (entry.identity(), entry.value_index)));
             series.extend(ungrouped.into_iter().cloned());
-            sort::sort_by(&mut series, |a, b| a.labels.cmp(&b.labels));
+            series.sort_by(|a, b| a.labels.cmp(&b.labels));
             // Avoid a duplicate if the application itself uses the labels of a remainder.
             series.dedup_by(|a, b| a.labels == b.labels);
             if !series.is_empty() {
@@ -156,7 +154,7 @@ impl Splitter {
         // `combined` maps the index of each sum to the combined value of the unselected groups.
         let mut combined = BTreeMap::new();
         // `selected` maps the labels of each series of a selected group to its index in `columns`.
-        let mut selected = SortedMap::new();
+        let mut selected = BTreeMap::new();
         let mut omitted = HashSet::new();
         let mut series = Vec::new();
         for (group, entry) in metric.series_with_groups() {
@@ -166,7 +164,7 @@ impl Splitter {
                 let labels: Labels =
                     metric.rule.labels_if_selected(&entry.labels).into_iter().cloned().collect();
                 let value_index =
-                    *selected.get_or_insert_with(labels.clone(), || columns.scalars.len());
+                    *selected.entry(labels.clone()).or_insert_with(|| columns.scalars.len());
                 if let Some(current) = columns.scalars.get_mut(value_index) {
                     *current = combine(within_group, definition.kind, *current, bits);
                     omitted.extend((within_group == Combine::Omit).then_some(value_index));
@@ -241,21 +239,22 @@ impl Splitter {
 
     /// Reads the series of the selected groups, keyed by the labels of their sum, then by their own
     /// labels.
-    fn readings(&self, metric: &Metric<'_>) -> HashMap<Labels, SortedMap<Labels, Reading>> {
+    fn readings(&self, metric: &Metric<'_>) -> HashMap<Labels, BTreeMap<Labels, Reading>> {
         let definition = metric.definition;
         let columns = metric.snapshot.columns();
-        let mut readings: HashMap<Labels, SortedMap<Labels, Reading>> = HashMap::new();
+        let mut readings: HashMap<Labels, BTreeMap<Labels, Reading>> = HashMap::new();
         for (_, entry) in
             metric.series_with_groups().filter(|(group, _)| self.ranking.is_selected(group))
         {
             let sum = metric.rule.sum_labels(&entry.labels).into_iter().cloned().collect();
             let group =
                 metric.rule.labels_if_selected(&entry.labels).into_iter().cloned().collect();
-            let reading = readings.entry(sum).or_default().get_or_insert_with(group, || Reading {
-                sources: Vec::new(),
-                amount: Amount::zero(definition),
-                exemplars: exemplars_of(definition, columns, entry),
-            });
+            let reading =
+                readings.entry(sum).or_default().entry(group).or_insert_with(|| Reading {
+                    sources: Vec::new(),
+                    amount: Amount::zero(definition),
+                    exemplars: exemplars_of(definition, columns, entry),
+                });
             reading.sources.push(entry.identity());
             reading.amount.add(&Amount::read(definition, columns, entry.value_index), definition);
         }

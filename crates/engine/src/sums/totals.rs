@@ -16,7 +16,6 @@ use tachometer_model::layout::{
     FamilyLayout, Layout, SeriesLayout, SeriesList, Start, ValueSource,
 };
 use tachometer_model::snapshot::{Columns, SnapshotExt as _};
-use tachometer_support::sort;
 
 #[derive(Clone, Copy, Debug, Hash, PartialEq, Eq)]
 enum Total {
@@ -102,11 +101,11 @@ impl BucketRemover {
                 && let Some(index) = layout.families.iter().position(has_name)
             {
                 series.extend(layout.families.swap_remove(index).series.iter().cloned());
-                sort::sort_by(&mut series, |a, b| a.labels.cmp(&b.labels));
+                series.sort_by(|a, b| a.labels.cmp(&b.labels));
             }
             layout.push_family(definition, series.into());
         }
-        sort::sort_by(&mut layout.families, |a, b| a.definition.name.cmp(&b.definition.name));
+        layout.families.sort_by(|a, b| a.definition.name.cmp(&b.definition.name));
         layout.scalars = source.scalars + self.counters.len();
         self.layout = Some(Arc::new(layout));
     }

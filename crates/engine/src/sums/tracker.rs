@@ -26,7 +26,6 @@ use std::sync::Arc;
 use tachometer_model::layout::{Baseline, FamilyLayout, Labels, Layout, SeriesLayout, SeriesList};
 use tachometer_model::snapshot::outgoing::RemovedSeries;
 use tachometer_model::snapshot::{Columns, Snapshot, SnapshotExt as _};
-use tachometer_support::sorted_map::SortedMap;
 use tachometer_support::sync::Mutex;
 
 /// The final values of the ended series of one metric.
@@ -107,7 +106,7 @@ impl EndedMetric {
 #[derive(Clone, Debug)]
 pub struct SumState {
     pub(super) latest: Arc<Snapshot>,
-    pub(super) ended: Arc<SortedMap<String, EndedMetric>>,
+    pub(super) ended: Arc<BTreeMap<String, EndedMetric>>,
     /// When `ended` has more sums than this limit, the sums without a live series are dropped.
     limit: usize,
 }
@@ -341,7 +340,7 @@ impl SumTracker {
     /// Drops the sums without a live series once there are too many sums. This bounds memory use if
     /// the labels that remain in a sum keep getting new values.
     fn enforce_limit(&self, state: &mut SumState) {
-        let count = |metrics: &SortedMap<_, EndedMetric>| {
+        let count = |metrics: &BTreeMap<_, EndedMetric>| {
             metrics.values().map(|ended| ended.sums.len()).sum::<usize>()
         };
         let count_before = count(&state.ended);

@@ -9,7 +9,6 @@ use crate::logging::{Level, log_message};
 use std::collections::HashSet;
 use std::time::Duration;
 use tachometer_model::snapshot::SnapshotExt as _;
-use tachometer_support::sort;
 
 /// How long a selector may match nothing. Many series are registered shortly after the start.
 const GRACE: Duration = Duration::from_secs(30);
@@ -35,7 +34,7 @@ impl Unmatched {
         for (setting, list) in [("keep", &filter.keep), ("drop", &filter.drop)] {
             for selector in list {
                 let mut labels = Vec::from_iter(selector.optional_labels());
-                sort::sort(&mut labels);
+                labels.sort();
                 labels.dedup();
                 let labels = labels.into_iter().map(|label| Some(label.to_owned()));
                 let labels = [None].into_iter().chain(labels);

@@ -13,7 +13,6 @@ use crate::summaries::{Role, Summaries};
 use std::collections::HashSet;
 use tachometer_engine::columns::{FamilyLayout, Layout, is_counter, is_histogram};
 use tachometer_engine::{Definition, Kind};
-use tachometer_support::sort;
 
 /// The name and type of a family in the output.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -142,7 +141,7 @@ impl Headers {
             _ => 1,
         };
         let mut order: Vec<usize> = (0..layout.families.len()).collect();
-        sort::sort_by_key(&mut order, |&index| rank(index));
+        order.sort_by_key(|&index| rank(index));
         let mut families: Vec<Option<Header>> = vec![None; order.len()];
         for index in order {
             let name = &definition(index).name;

@@ -14,7 +14,6 @@ use tachometer_engine::Error;
 use tachometer_records::{
     LockedFile, StopReason, create_private_directory, is_transient, lock_owner, open_or_create,
 };
-use tachometer_support::sort;
 use tachometer_support::uninherited::Uninherited;
 
 /// The lock file. It marks the directory as containing a history, and is locked while a process
@@ -99,7 +98,7 @@ impl Directory {
         let names = file_names(path)?;
         let with_number = |name: String| Some((format::number_of(&name)?, name));
         let mut numbered_names: Vec<_> = names.into_iter().filter_map(with_number).collect();
-        sort::sort(&mut numbered_names);
+        numbered_names.sort();
         let next_number = numbered_names.last().map_or(1, |last| last.0.saturating_add(1));
         let (segments, unreadable, report) = Default::default();
         let mut directory = Directory { lock, segments, unreadable, next_number, report };
@@ -220,7 +219,7 @@ impl Directory {
         unmatched.segments.extend(unreadable);
         // The writer deletes from the front, and these segments have different spans or no age.
         let expiry = |segment: &Segment| segment.last_time.saturating_add(segment.span_ms);
-        sort::sort_by_key(unmatched.segments.make_contiguous(), expiry);
+        unmatched.segments.make_contiguous().sort_by_key(expiry);
         tiers.push(unmatched);
 
         report.time = start.elapsed();

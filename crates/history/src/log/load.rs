@@ -12,7 +12,6 @@ use std::io::{self, BufReader, Read};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tachometer_records::{Checksum, StopReason};
-use tachometer_support::sort;
 
 /// The outcome of loading a directory.
 #[derive(Debug, Default)]
@@ -118,7 +117,7 @@ pub(super) fn replay<'a>(
     segments: &mut [SegmentReader<impl Read>],
     proceed: &mut dyn FnMut(u64) -> bool,
 ) -> Option<Replay<'a>> {
-    sort::sort_by_key(segments, |segment| {
+    segments.sort_by_key(|segment| {
         (Reverse(segment.tier(store).unwrap_or(usize::MAX)), segment.header.number)
     });
 

@@ -18,7 +18,6 @@ use std::path::Path;
 use std::time::Instant;
 use tachometer_engine::Error;
 use tachometer_records::StopReason;
-use tachometer_support::sort;
 
 fn io_error(path: &Path, error: &io::Error) -> Error {
     Error::Io {
@@ -63,7 +62,7 @@ pub(crate) fn load_read_only(
         return Err(invalid_directory(path, reason));
     }
 
-    sort::sort_by_key(&mut segments, |segment| segment.header.number);
+    segments.sort_by_key(|segment| segment.header.number);
     let mut store = Store::new(&tiers(&segments), max_bytes);
     report.rows = load_segments(&mut store, &mut segments, progress);
     for segment in &segments {

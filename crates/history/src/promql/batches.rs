@@ -10,7 +10,6 @@ use crate::store::series::{Key, Series as StoredSeries};
 use std::sync::Arc;
 use tachometer_query::current::charge;
 use tachometer_query::{InstantSample, Labels, Matcher, QueryError, Series, Source, VisitBatch};
-use tachometer_support::sort;
 
 /// A histogram is assumed to take as much of a query's memory as this many float series.
 const HISTOGRAM_WEIGHT: usize = 4;
@@ -26,9 +25,7 @@ pub(super) fn for_each(
 ) -> Result<bool, QueryError> {
     let Some(mut keys) = keys_if_large(history, matchers, max_series)? else { return Ok(false) };
     // A series whose definition changed has several keys, which must be in the same batch.
-    sort::sort_by(&mut keys, |a, b| {
-        (&a.definition.name, &a.labels).cmp(&(&b.definition.name, &b.labels))
-    });
+    keys.sort_by(|a, b| (&a.definition.name, &a.labels).cmp(&(&b.definition.name, &b.labels)));
     let batch_len = (max_series / (2 * HISTOGRAM_WEIGHT)).clamp(1, MAX_BATCH_SERIES);
     // Each batch has one metric, because a histogram would prevent `latest` for the whole batch.
     for mut rest in keys.chunk_by(|a, b| a.definition.name == b.definition.name) {

@@ -19,7 +19,6 @@ use tachometer_query::current::{charge, selects};
 use tachometer_query::{
     Content, Distribution, Labels, METRIC_NAME, MatchOp, Matcher, QueryError, STALE, Series,
 };
-use tachometer_support::sort;
 use tachometer_support::sync::Mutex;
 
 /// The label that holds the upper bound of a bucket.
@@ -238,7 +237,7 @@ impl Histogram {
         let mut stale_markers = Vec::new();
         self.histogram.floats(from_ms, to_ms, &mut stale_markers);
         rows.extend(stale_markers.into_iter().map(|(time, _)| Row { time, cumulative: None }));
-        sort::sort_by_key(&mut rows, |row| row.time);
+        rows.sort_by_key(|row| row.time);
         let rows: Arc<[Row]> = rows.into();
         *cached_rows = Some((from_ms..=to_ms, rows.clone()));
         rows

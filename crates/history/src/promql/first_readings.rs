@@ -11,7 +11,6 @@ use crate::reading::SeriesData;
 use std::sync::Arc;
 use tachometer_engine::columns::is_cumulative;
 use tachometer_query::Distribution;
-use tachometer_support::sort;
 
 /// The value of a counter or histogram.
 pub(super) trait Total: Clone {
@@ -105,7 +104,7 @@ impl FirstReadings {
         mut times: Vec<i64>,
     ) -> FirstReadings {
         times.extend(all.flat_map(|readings| &readings.0));
-        sort::sort(&mut times);
+        times.sort();
         FirstReadings(times)
     }
 

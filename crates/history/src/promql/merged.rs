@@ -11,7 +11,6 @@ use crate::column::Origin;
 use std::sync::Arc;
 use tachometer_query::current::counts_from_zero;
 use tachometer_query::{Distribution, Labels, Series, is_stale};
-use tachometer_support::sort;
 
 /// A series that can give its samples before its first readings have raised them.
 pub(super) trait Mergeable: Series {
@@ -58,7 +57,7 @@ impl MergedSeries {
             let range = range_at(*index, *time);
             (value.is_reading(), range.map(|range| (range.first.time, range.last.time)))
         };
-        sort::sort_by(&mut all, |a, b| a.0.cmp(&b.0).then_with(|| rank(b).cmp(&rank(a))));
+        all.sort_by(|a, b| a.0.cmp(&b.0).then_with(|| rank(b).cmp(&rank(a))));
         all.dedup_by_key(|(time, ..)| *time);
 
         // A series that takes over from another is no reset unless it is known to start at zero.

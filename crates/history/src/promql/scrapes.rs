@@ -14,7 +14,7 @@ use std::sync::Arc;
 use tachometer_engine::external::{SCRAPE_TIME, SCRAPE_TIME_SOURCE};
 use tachometer_query::current::charge;
 use tachometer_query::{METRIC_NAME, MatchOp, Matcher, QueryError};
-use tachometer_support::{late, sort};
+use tachometer_support::late;
 
 /// A sample is repeated at this interval until the next scrape, so that it stays within the default
 /// lookback of five minutes.
@@ -221,7 +221,7 @@ impl<'a> Reader<'a> {
         if clocks.is_empty() {
             return None;
         }
-        sort::sort_by_key(&mut clocks, |clock| std::cmp::Reverse(shared_label_count(clock)));
+        clocks.sort_by_key(|clock| std::cmp::Reverse(shared_label_count(clock)));
 
         // Collect the value in each row. A histogram is represented by its count.
         let counts = if series.key.is_histogram() { data.counts() } else { Vec::new() };

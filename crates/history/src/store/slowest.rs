@@ -13,7 +13,6 @@ use std::time::Duration;
 use tachometer_engine::SlowOperation;
 use tachometer_engine::columns::SlowOperationParts;
 use tachometer_engine::limits::SLOWEST_OPERATIONS;
-use tachometer_support::sort;
 
 /// The slowest operations of one tier.
 #[derive(Debug, Default)]
@@ -52,9 +51,7 @@ impl Slowest {
     fn add(&mut self, operations: impl Iterator<Item = SlowOperation>, max_count: usize) {
         let mut all = std::mem::take(&mut self.pending);
         all.extend(operations);
-        sort::sort_by(&mut all, |a, b| {
-            a.metric().cmp(b.metric()).then(b.duration().cmp(&a.duration()))
-        });
+        all.sort_by(|a, b| a.metric().cmp(b.metric()).then(b.duration().cmp(&a.duration())));
         let by_metric = all.chunk_by(|a, b| a.metric() == b.metric());
         self.pending =
             by_metric.flat_map(|slowest| slowest.iter().take(max_count).cloned()).collect();
@@ -112,7 +109,7 @@ impl Store {
             overlaps.then(|| shifted(operation, shift_ms))
         });
         let mut all: Vec<_> = overlapping.collect();
-        sort::sort_by(&mut all, |a, b| {
+        all.sort_by(|a, b| {
             let [a, b] = [a, b].map(|operation| {
                 let SlowOperationParts { metric, labels, id, start, .. } =
                     SlowOperationParts::of(operation);

@@ -17,11 +17,11 @@ use crate::domain::domain;
 use crate::epoch::parity;
 use crate::shard::{FAULTED_JOURNAL_BYTES, TRIMMING};
 use crate::shared::Shared;
-use crate::sorted_list::SortedList;
 use crate::storage::layout::{
     HEADER_BYTES, JOURNAL, JOURNAL_BYTES, SLOTS_PER_PAGE, cell_offset, descriptor_link_offset,
     mark_offset,
 };
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// A buffer is idle after this many cuts without use. A busy thread uses each of its buffers in
@@ -160,18 +160,18 @@ impl BufferUsage {
 #[derive(Debug)]
 pub(super) struct Residency {
     /// The buffers that may have memory to release, by [`StampedBuffer::key`].
-    buffers: SortedList<(usize, usize), BufferUsage>,
+    buffers: BTreeMap<(usize, usize), BufferUsage>,
     /// Whether each shared pool has been used since it was last trimmed.
     is_shared_pool_used: [bool; 2],
 }
 
 impl Residency {
     pub(super) const fn new() -> Self {
-        Residency { buffers: SortedList::new(), is_shared_pool_used: [false; 2] }
+        Residency { buffers: BTreeMap::new(), is_shared_pool_used: [false; 2] }
     }
 
     fn usage(&mut self, buffer: StampedBuffer, cut: u64, now: Duration) -> &mut BufferUsage {
-        self.buffers.get_or_insert_with(buffer.key(), || BufferUsage {
+        self.buffers.entry(buffer.key()).or_insert_with(|| BufferUsage {
             buffer,
             last_cut: cut,
             last_read: now,

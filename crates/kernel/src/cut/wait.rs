@@ -13,11 +13,11 @@ use crate::platform::thread::{self, Activity};
 use crate::platform::time::{HAS_CLOCK, Instant};
 use crate::shard::{FREE, Shard};
 use crate::shared::SectionKind;
-use crate::sorted_list::SortedList;
 use crate::storage::ArenaPtr;
 use crate::storage::layout::{STATE, UPDATING};
 use crate::sync::weaken::{Site, is_weakened};
 use crate::sync::{Ordering, spin_loop};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The number of polls before the cut starts to sleep between them.
@@ -144,7 +144,7 @@ fn guess_if_unknown(activity: Activity, is_group: bool) -> Activity {
 #[derive(Debug)]
 pub(super) struct Waiter {
     /// The timer of each buffer's thread, by [`StampedBuffer::key`].
-    buffers: SortedList<(usize, usize), WaitTimer>,
+    buffers: BTreeMap<(usize, usize), WaitTimer>,
     /// One timer for all shardless writers of even epochs, and one for all shardless writers of odd
     /// epochs.
     shardless: [Option<WaitTimer>; 2],
@@ -152,7 +152,7 @@ pub(super) struct Waiter {
 
 impl Waiter {
     pub(super) const fn new() -> Self {
-        Waiter { buffers: SortedList::new(), shardless: [None, None] }
+        Waiter { buffers: BTreeMap::new(), shardless: [None, None] }
     }
 
     /// Waits until the owners of `buffers` and the shardless writers of `epoch` have each either
@@ -226,7 +226,7 @@ impl Waiter {
                 return true;
             }
             let activity = || guess_if_unknown(thread::activity(owner), state != UPDATING);
-            let timer = self.buffers.get_or_insert_with(buffer.key(), new_timer);
+            let timer = self.buffers.entry(buffer.key()).or_insert_with(new_timer);
             timer.has_expired(timeout, activity)
         });
         if !are_buffers_stuck {

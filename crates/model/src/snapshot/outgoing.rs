@@ -20,8 +20,6 @@ use crate::layout::{ConstantLabels, FamilyLayout, Labels, Layout, SeriesLayout, 
 use crate::{Definition, Kind, Precision, Unit};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use tachometer_support::sort;
-use tachometer_support::sorted_map::SortedMap;
 
 /// The final values of removed series, by name and labels. If several counters or histograms had
 /// the same labels one after another, their values are summed. For gauges, the last value is kept.
@@ -248,7 +246,7 @@ impl FamilyDraft {
         for (member, labels) in series.iter_mut().zip(labels) {
             member.labels = labels;
         }
-        sort::sort_by(&mut series, |a, b| a.labels.cmp(&b.labels));
+        series.sort_by(|a, b| a.labels.cmp(&b.labels));
         FamilyLayout { definition, bounds, series: series.into() }
     }
 }
@@ -269,9 +267,9 @@ fn is_internal_counter(definition: &Definition) -> bool {
 /// Such series are registered together, so they are recognized by their shared registration ID. A
 /// series that was registered alone is kept.
 fn remove_zero_series(family: &mut FamilyDraft, scalars: &[u64]) {
-    let mut registration_sizes: SortedMap<u64, usize> = SortedMap::new();
+    let mut registration_sizes: BTreeMap<u64, usize> = BTreeMap::new();
     for member in &family.series {
-        *registration_sizes.get_or_default(member.registration_id) += 1;
+        *registration_sizes.entry(member.registration_id).or_default() += 1;
     }
     family.series.retain(|member| {
         scalars[member.value_index] > 0 || registration_sizes[&member.registration_id] == 1

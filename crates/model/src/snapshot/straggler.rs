@@ -8,7 +8,6 @@ use super::Snapshot;
 use std::fmt;
 use std::time::Duration;
 use tachometer_kernel::cut::Cut;
-use tachometer_support::sort;
 
 /// A thread that delays snapshots because it is stopped in the middle of an update or has a `Group`
 /// open.
@@ -38,7 +37,7 @@ pub fn stragglers_of(cut: &Cut, now: Duration, previous: &[Straggler]) -> Vec<St
             existing.unwrap_or_else(|| Straggler { name: thread_name(thread), thread, since: now })
         })
         .collect();
-    sort::sort_by_key(&mut stragglers, |straggler| straggler.since);
+    stragglers.sort_by_key(|straggler| straggler.since);
     stragglers
 }
 

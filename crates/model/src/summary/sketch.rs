@@ -8,7 +8,6 @@ use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::SeqCst;
 use tachometer_kernel::sync::forking::ResetInChild;
 use tachometer_kernel::sync::reentrancy::Busy;
-use tachometer_support::sort;
 
 /// The number of ranges in a group. The two-level table `Sketch::ranges` holds the buckets of each
 /// power-of-two range. It is indexed by the 12 bits of a float's sign and exponent, six bits per
@@ -125,7 +124,7 @@ impl Sketch {
             let [low, high] = [first, first + ((1 << shift) - 1)].map(from_ordered_bits);
             (low / scale, high / scale, count)
         }));
-        sort::sort_by(&mut buckets, |a, b| a.0.total_cmp(&b.0));
+        buckets.sort_by(|a, b| a.0.total_cmp(&b.0));
         window.add(buckets.into_iter(), self.take_extremes());
     }
 }

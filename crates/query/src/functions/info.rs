@@ -9,7 +9,6 @@ use crate::matcher::{MatchOp, Matcher};
 use crate::select::SampleField;
 use crate::value::{Point, Points, Sample, StepSeries, sort_points};
 use std::collections::HashMap;
-use tachometer_support::sort;
 
 /// The labels that identify a target.
 const IDENTIFYING_LABELS: [&str; 2] = ["instance", "job"];
@@ -61,7 +60,7 @@ pub(crate) fn info(evaluator: &mut Evaluator<'_>, args: &[Node]) -> Result<Vec<S
 
     let mut vector: Vec<_> =
         vector.into_iter().map(|(labels, points)| StepSeries { labels, points }).collect();
-    sort::sort_by(&mut vector, |a, b| a.labels.cmp(&b.labels));
+    vector.sort_by(|a, b| a.labels.cmp(&b.labels));
     for series in &mut vector {
         sort_points(&mut series.points)?;
     }

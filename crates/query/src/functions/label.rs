@@ -10,7 +10,6 @@ use crate::request::Request;
 use crate::value::{Point, Points, StepSeries, merge_duplicates};
 use std::cmp::Ordering;
 use tachometer_engine::limits::MAX_LABEL_VALUE_BYTES;
-use tachometer_support::sort;
 
 /// Returns the value of a string literal, or an empty string for any other node.
 pub(super) fn text(node: &Node) -> &str {
@@ -111,10 +110,7 @@ pub(crate) fn sort_by_label(
     };
     if evaluator.steps.count == 1 {
         evaluator.count_work(vector.len())?;
-        sort::sort_by(
-            &mut vector,
-            |a, b| if descending { ascending(b, a) } else { ascending(a, b) },
-        );
+        vector.sort_by(|a, b| if descending { ascending(b, a) } else { ascending(a, b) });
     }
     Ok(vector)
 }

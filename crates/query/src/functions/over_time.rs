@@ -8,7 +8,6 @@ use crate::error::{QueryError, Result};
 use crate::value::Sample;
 use std::cmp::Ordering;
 use std::sync::Arc;
-use tachometer_support::sort;
 
 pub(crate) fn count(window: &Window<'_>) -> Option<Sample> {
     let count = window.floats.len() + window.histograms.len();
@@ -156,7 +155,7 @@ fn count_transitions(
     let histograms =
         window.histograms.iter().map(|(time, value)| (*time, Sample::Histogram(value.clone())));
     let mut samples: Vec<_> = floats.chain(histograms).collect();
-    sort::sort_by_key(&mut samples, |(time, _)| *time);
+    samples.sort_by_key(|(time, _)| *time);
     let transitions = samples.windows(2).filter(|pair| match (&pair[0].1, &pair[1].1) {
         (Sample::Float(previous), Sample::Float(current)) => float_predicate(*previous, *current),
         (Sample::Histogram(previous), Sample::Histogram(current)) => {

@@ -23,7 +23,6 @@ use tachometer_alerting::rules::AlertState;
 use tachometer_diagnosis::Diagnosis;
 use tachometer_query::Labels;
 use tachometer_query::calendar::{parse_rfc3339, rfc3339};
-use tachometer_support::sort::sort_by;
 
 /// The most groups that a cause names.
 const MAX_NAMED_GROUPS: usize = 3;
@@ -124,7 +123,7 @@ fn group_by_rule<'a>(cause: &Cause, entries: &[AlertEntry<'a>]) -> Vec<RuleAlert
     }
     let is_pending = |index: &usize| entries[*index].state != AlertState::Firing;
     for rule in &mut rules {
-        sort_by(&mut rule.alerts, |a, b| {
+        rule.alerts.sort_by(|a, b| {
             let by_badness = entries[*b].badness.total_cmp(&entries[*a].badness);
             is_pending(a).cmp(&is_pending(b)).then(by_badness)
         });

@@ -6,7 +6,6 @@ use super::{Api, ApiError, Form, JsonResult, SET_ENTRY_BYTES, excerpt, warn_if_t
 use crate::json::{list, map, object};
 use std::collections::BTreeSet;
 use tachometer_query::{Labels, Matcher, QueryError, Request};
-use tachometer_support::sort::sort;
 
 impl Api {
     pub(super) fn series(&self, request: &Request, form: &Form) -> JsonResult {
@@ -35,7 +34,7 @@ impl Api {
     pub(super) fn metadata(&self, form: &Form) -> JsonResult {
         let (limit, limit_per_metric) = metadata_limits(form)?;
         let mut items = self.source.metadata(form.first("metric"));
-        sort(&mut items);
+        items.sort();
         let metrics = items.chunk_by(|a, b| a.metric == b.metric).take(limit).map(|entries| {
             let objects = entries.iter().take(limit_per_metric).map(|entry| {
                 object! { "type": entry.kind, "help": &*entry.help, "unit": &*entry.unit }

@@ -13,7 +13,6 @@ use tachometer_engine::declare::Bound;
 use tachometer_engine::runtime::spawn_thread;
 use tachometer_query::current::warn;
 use tachometer_query::noted;
-use tachometer_support::sort::sort;
 use tachometer_support::sync::{Condvar, Mutex};
 
 /// The parameter that selects a page of rule groups, and the field that has its next value.
@@ -102,7 +101,7 @@ impl MergedRules {
             let labels = alert["labels"].as_object().into_iter().flatten();
             let labels = labels.map(|(name, value)| (name.clone(), value.to_string()));
             let mut labels: Vec<_> = labels.collect();
-            sort(&mut labels);
+            labels.sort();
             labels
         };
         let positions: HashMap<_, _> = alerts.iter().map(key).zip(0_usize..).collect();

@@ -6,7 +6,6 @@ use std::time::Duration;
 use tachometer_query::limits::MAX_QUERY_STEPS;
 use tachometer_query::syntax::{Inspect, Node};
 use tachometer_query::{Labels, Matcher, Query, QueryError, Settings};
-use tachometer_support::sort::sort;
 
 /// Returns the time parameter `name` in milliseconds since the Unix epoch, if it is present.
 pub(super) fn time(form: &Form, name: &str) -> Result<Option<i64>, ApiError> {
@@ -92,7 +91,7 @@ pub(super) fn client_settings(settings: &Settings, form: &Form) -> Result<Settin
 /// Returns the matchers of each distinct `match[]` selector.
 pub(super) fn selectors(form: &Form) -> Result<Vec<Vec<Matcher>>, ApiError> {
     let mut texts: Vec<&str> = form.all("match[]").collect();
-    sort(&mut texts);
+    texts.sort();
     texts.dedup();
     let selectors: Result<_, _> = texts.into_iter().map(selector).collect();
     selectors.map_err(|reason| ApiError::parameter("match[]", reason))

@@ -20,7 +20,6 @@ use tachometer_query::calendar::rfc3339;
 use tachometer_query::number::write_scientific;
 use tachometer_query::syntax::Inspect;
 use tachometer_query::{Labels, Matcher};
-use tachometer_support::sort::sort_by;
 
 impl RulesProvider for Evaluator {
     fn set_url(&self, url: &str) {
@@ -32,7 +31,7 @@ impl RulesProvider for Evaluator {
         let view = self.view();
         let mut groups: Vec<&GroupState> =
             view.iter().filter(|group| filter.matches_group(group)).collect();
-        sort_by(&mut groups, |a, b| (&a.file, a.group.name()).cmp(&(&b.file, b.group.name())));
+        groups.sort_by(|a, b| (&a.file, a.group.name()).cmp(&(&b.file, b.group.name())));
         let next_token = filter.paginate(&mut groups)?;
         let groups = list(groups.into_iter().map(|group| group_json(group, &filter)));
         to_json(object! { "groups": groups, "groupNextToken": omit_if_none(next_token) })

@@ -17,7 +17,6 @@ use std::cmp::Reverse;
 use tachometer_diagnosis::explain_write;
 use tachometer_engine::SlowOperation;
 use tachometer_query::{Labels, METRIC_NAME, Request};
-use tachometer_support::sort::sort_by_key;
 
 /// The length of the time range if there is no `start` parameter.
 const DEFAULT_RANGE_MS: i64 = 5 * 60 * 1_000;
@@ -48,7 +47,7 @@ impl Api {
         };
         let mut operations = self.source.slowest_operations(start, end)?;
         operations.retain(|operation| metric.is_none_or(|metric| metric == operation.metric()));
-        sort_by_key(&mut operations, |operation| Reverse(operation.duration()));
+        operations.sort_by_key(|operation| Reverse(operation.duration()));
         let mut items = Vec::new();
         for operation in &operations {
             request.check()?;

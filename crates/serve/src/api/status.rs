@@ -13,7 +13,6 @@ use tachometer_engine::resources::MemoryUsage;
 use tachometer_net::identity::hostname;
 use tachometer_query::calendar::rfc3339;
 use tachometer_query::{METRIC_NAME, Request, duration};
-use tachometer_support::sorted_map::SortedMap;
 
 /// The default length of each cardinality list.
 const DEFAULT_LIMIT: usize = 10;
@@ -84,15 +83,15 @@ impl Api {
         request.set_bytes_since(bytes_before, pairs.len() * SET_ENTRY_BYTES)?;
         let mut series_by_metric = Vec::<Count<'_>>::new();
         let mut series_by_pair = Vec::<Count<'_>>::new();
-        let mut values_by_label = SortedMap::<Cow<'_, str>, usize>::new();
-        let mut bytes_by_label = SortedMap::<Cow<'_, str>, usize>::new();
+        let mut values_by_label = BTreeMap::<Cow<'_, str>, usize>::new();
+        let mut bytes_by_label = BTreeMap::<Cow<'_, str>, usize>::new();
         for (&(name, value), &count) in &pairs {
             if name == METRIC_NAME {
                 series_by_metric.push((value.into(), count));
             }
             series_by_pair.push((format!("{name}={value}").into(), count));
-            *values_by_label.get_or_default(name.into()) += 1;
-            *bytes_by_label.get_or_default(name.into()) += value.len();
+            *values_by_label.entry(name.into()).or_default() += 1;
+            *bytes_by_label.entry(name.into()).or_default() += value.len();
         }
 
         let (series_count, pair_count) = (series.len(), pairs.len());

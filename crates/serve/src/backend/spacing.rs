@@ -5,7 +5,6 @@ use super::{Backend, BackendError};
 use crate::window::{equality_matchers, typical_spacing};
 use std::time::Duration;
 use tachometer_query::{Answer, Times};
-use tachometer_support::sort::sort_by_key;
 
 /// How far back to look for samples.
 const WINDOW: &str = "10m";
@@ -28,7 +27,7 @@ impl Backend {
         let query = sample_query(names);
         let (Answer::Vector(mut samples), _) = run_query(&query)? else { return Ok(None) };
         // Sort `up` last, because it is only a fallback.
-        sort_by_key(&mut samples, |sample| sample.labels.metric() == Some(UP));
+        samples.sort_by_key(|sample| sample.labels.metric() == Some(UP));
         let Some(sample) = samples.first() else { return Ok(None) };
         let Some(matchers) = equality_matchers(sample.labels.iter()) else { return Ok(None) };
         let Ok(series) = selector(&matchers) else { return Ok(None) };

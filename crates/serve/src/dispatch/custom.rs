@@ -5,10 +5,10 @@ use crate::config::is_plain_path;
 use crate::limits::{MAX_HTTP_ANSWER_BYTES, MAX_HTTP_ENDPOINTS};
 use crate::metrics::Code;
 use crate::reply::Reply;
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 use tachometer_engine::Error;
-use tachometer_support::sorted_map::SortedMap;
 
 /// A request to a custom endpoint. See
 /// [`ListenerBuilder::endpoint`](crate::ListenerBuilder::endpoint). Requires the `http` feature.
@@ -109,7 +109,7 @@ type Handler = dyn Fn(&EndpointRequest<'_>) -> Result<EndpointAnswer, EndpointEr
 
 /// The handlers that the application has registered, keyed by path.
 #[derive(Clone, Default)]
-pub(crate) struct CustomEndpoints(Arc<SortedMap<String, Arc<Handler>>>);
+pub(crate) struct CustomEndpoints(Arc<BTreeMap<String, Arc<Handler>>>);
 
 impl CustomEndpoints {
     pub(crate) fn add(&mut self, path: String, handler: Arc<Handler>) -> Result<(), Error> {

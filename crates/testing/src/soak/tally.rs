@@ -1,9 +1,9 @@
 //! Adds up the operations of a stretch of a soak test.
 
 use super::window::SoakWindow;
+use std::collections::BTreeMap;
 use std::time::Duration;
 use tachometer_engine::HistogramSnapshot;
-use tachometer_support::sorted_map::SortedMap;
 
 /// The latency of the operations in one bucket of a histogram.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -22,7 +22,7 @@ pub(super) struct Tally {
     pub(super) failed: f64,
     /// The number of operations of each latency. Unlike histograms, these counts can be added even
     /// if a series returns with another unit, precision or bounds.
-    latencies: SortedMap<Latency, u64>,
+    latencies: BTreeMap<Latency, u64>,
     pub(super) resident_bytes: Option<u64>,
 }
 
@@ -48,7 +48,7 @@ impl Tally {
     }
 
     fn add_latency(&mut self, latency: Latency, count: u64) {
-        let total = self.latencies.get_or_default(latency);
+        let total = self.latencies.entry(latency).or_default();
         *total = total.saturating_add(count);
     }
 

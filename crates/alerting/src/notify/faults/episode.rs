@@ -5,9 +5,9 @@ use super::harm::Harm;
 use crate::notify::notification::ReportedAlert;
 use crate::rules::Rules;
 use crate::rules::incidents::GroupName;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use tachometer_diagnosis::Diagnosis;
-use tachometer_support::sorted_map::SortedMap;
 
 /// How long an announced fault or severity stands without an alert that confirms it.
 pub(super) const LAPSE_MS: u64 = 5 * 60_000;
@@ -29,7 +29,7 @@ const NO_RANK: usize = usize::MAX;
 pub(super) struct Situation<'a> {
     pub(super) worst: Option<&'a ReportedAlert>,
     /// The worst alert of each fault that shows now.
-    pub(super) leads: SortedMap<&'a Arc<Fault>, &'a ReportedAlert>,
+    pub(super) leads: BTreeMap<&'a Arc<Fault>, &'a ReportedAlert>,
     pages: Vec<&'a ReportedAlert>,
 }
 
@@ -76,9 +76,9 @@ pub(super) struct Episode {
     pub(super) text: Option<String>,
     severity: Announcement,
     /// None of these is vague.
-    faults: SortedMap<Arc<Fault>, Announcement>,
+    faults: BTreeMap<Arc<Fault>, Announcement>,
     /// When each fault that is not yet announced was first diagnosed.
-    unsettled: SortedMap<Arc<Fault>, i64>,
+    unsettled: BTreeMap<Arc<Fault>, i64>,
     harm: Harm,
     /// Whether that has grown since the latest message.
     has_more_harm: bool,
@@ -95,8 +95,8 @@ impl Episode {
             group,
             text: None,
             severity,
-            faults: SortedMap::new(),
-            unsettled: SortedMap::new(),
+            faults: BTreeMap::new(),
+            unsettled: BTreeMap::new(),
             harm: Harm::default(),
             has_more_harm: false,
             announced_ms: now_ms,
@@ -131,7 +131,7 @@ impl Episode {
         let mut news = Vec::new();
         for (&fault, lead) in &situation.leads {
             if self.is_news(fault) {
-                let since_ms = *self.unsettled.get_or_insert_with(fault.clone(), || now_ms);
+                let since_ms = *self.unsettled.entry(fault.clone()).or_insert_with(|| now_ms);
                 if (fault.has_cause() && !may_wait) || now_ms.abs_diff(since_ms) >= SETTLE_MS {
                     news.push(*lead);
                 }

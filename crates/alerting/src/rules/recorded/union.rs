@@ -3,7 +3,6 @@
 
 use tachometer_query::Labels;
 use tachometer_query::bound::{ChangeLog, LogPosition, SeriesTable, insert_all};
-use tachometer_support::sort;
 
 /// A placeholder position, which means that the layer does not have the series.
 const ABSENT: u32 = u32::MAX;
@@ -106,7 +105,7 @@ impl Union {
 
     /// Sets the positions of series in `layer`, and adds members for those that are new.
     fn insert(&mut self, layer: Layer, mut added: Vec<(&Labels, u32)>) {
-        sort::sort_by_key(&mut added, |(labels, _)| *labels);
+        added.sort_by_key(|(labels, _)| *labels);
         let mut new_members = Vec::new();
         for (labels, position) in added {
             match self

@@ -8,7 +8,6 @@ use crate::rules::limits::MAX_TEMPLATE_BYTES;
 use regex::RegexBuilder;
 use std::cmp::Ordering;
 use tachometer_query::{Labels, Sample, duration};
-use tachometer_support::sort;
 
 /// A function that templates can call.
 #[derive(Clone, Debug)]
@@ -103,7 +102,7 @@ pub(crate) fn call(
                 Value::Sample(labels, _) => (labels.get(label_name).unwrap_or_default(), item),
                 _ => ("", item),
             }));
-            sort::sort_by_key(&mut items, |(key, _)| *key);
+            items.sort_by_key(|(key, _)| *key);
             Ok(Value::List(items.into_iter().map(|(_, item)| item.clone()).collect()))
         }
         "args" => {

@@ -1,11 +1,11 @@
 //! Values of template expressions.
 
 use super::time;
+use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::sync::Arc;
 use tachometer_query::number::general;
 use tachometer_query::{Distribution, Labels, Sample};
-use tachometer_support::sorted_map::SortedMap;
 
 /// The maximum size of the values that one function or action converts to text or processes as
 /// text.
@@ -23,7 +23,7 @@ pub(crate) enum Value {
     /// Labels by name.
     Map(Labels),
     /// The result of the `args` function.
-    Args(SortedMap<String, Value>),
+    Args(BTreeMap<String, Value>),
     /// The result of a query. Copies share the items.
     List(Arc<[Value]>),
     Histogram(Arc<Distribution>),

@@ -12,13 +12,11 @@ use crate::rules::replace::rules_of;
 use crate::rules::rule_state::GroupState;
 use std::cmp::Reverse;
 use std::collections::hash_map::Entry;
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::mem;
 use std::sync::Arc;
 use tachometer_query::syntax::{Binary, Inspect, Node, Op, Selector, Type};
 use tachometer_query::{Labels, METRIC_NAME, Matcher, Query};
-use tachometer_support::sort;
-use tachometer_support::sorted_map::SortedMap;
 
 /// The number of windows that a selector takes over from recording rules. These are the longest
 /// ones, which are the last to fill.
@@ -82,7 +80,7 @@ pub(super) struct Branch {
 
 /// The longest window of each selector, by the address of the selector's matchers.
 #[derive(Clone, Default)]
-struct WindowSet(SortedMap<usize, Window>);
+struct WindowSet(BTreeMap<usize, Window>);
 
 impl WindowSet {
     fn add(&mut self, windows: impl IntoIterator<Item = Window>) {
@@ -322,7 +320,7 @@ impl Analysis<'_> {
         let mut bias = inputs.fold(Bias::default(), Bias::with);
         for set in bias.sets() {
             let mut windows = Vec::from_iter(mem::take(&mut set.0).into_values());
-            sort::sort_by_key(&mut windows, |window| Reverse(window.span_ms));
+            windows.sort_by_key(|window| Reverse(window.span_ms));
             set.add(windows.into_iter().take(MAX_RECORDED_WINDOWS));
         }
         let own = [&selector.matchers].into_iter().chain(&selector.or_matchers).cloned();

@@ -12,6 +12,7 @@ use crate::Definition;
 use crate::record::current_trace::TraceIds;
 use crate::record::target::Change;
 use crate::registry::allocation::{NO_HDR_SLOT, Place};
+use std::collections::BTreeMap;
 use std::iter::once;
 use std::time::Duration;
 use tachometer_kernel::record::{
@@ -19,7 +20,6 @@ use tachometer_kernel::record::{
 };
 use tachometer_kernel::sync::fork_lock::ForkLock;
 use tachometer_model::definition::DefinitionExt as _;
-use tachometer_support::sorted_map::SortedMap;
 
 const NANOS_PER_SECOND: f64 = 1e9;
 /// A product with this is never above the quotient by [`NANOS_PER_SECOND`], however it is rounded.
@@ -38,10 +38,10 @@ impl ExactBuckets {
     /// bounds and unit, and never freed.
     pub(crate) fn of(definition: &Definition) -> &'static ExactBuckets {
         // Keyed by the address and the length of the bounds, which are `'static`, and by the scale.
-        static ALL: ForkLock<SortedMap<(usize, usize, u64), &'static ExactBuckets>> =
-            ForkLock::new(SortedMap::new());
+        static ALL: ForkLock<BTreeMap<(usize, usize, u64), &'static ExactBuckets>> =
+            ForkLock::new(BTreeMap::new());
         let (bounds, scale) = (definition.bounds(), definition.unit.divisor());
-        ALL.lock().get_or_insert_with((bounds.as_ptr().addr(), bounds.len(), scale), || {
+        ALL.lock().entry((bounds.as_ptr().addr(), bounds.len(), scale)).or_insert_with(|| {
             Box::leak(Box::new(ExactBuckets { bounds: Bounds::new(bounds), scale: scale as f64 }))
         })
     }

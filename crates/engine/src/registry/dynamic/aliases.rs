@@ -16,11 +16,11 @@ use crate::logging::{Level, log_message};
 use crate::options::Encoding;
 use crate::registry::registration::Flag;
 use crate::registry::series::Series;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use tachometer_kernel::lease::Lease;
 use tachometer_kernel::table::Table;
-use tachometer_support::sorted_map::SortedMap;
 
 /// The aliases of a family. Most families have none, and allocate nothing for them.
 #[derive(Debug, Default)]
@@ -29,12 +29,12 @@ pub(super) struct Aliases(Option<Box<AliasTables>>);
 #[derive(Debug, Default)]
 struct AliasTables {
     /// The aliases of each series that has any, by its slot.
-    by_slot: SortedMap<usize, Vec<Arc<Member>>>,
+    by_slot: BTreeMap<usize, Vec<Arc<Member>>>,
     /// The number of aliases.
     count: usize,
     /// The position of each of the first `positions.len()` states, by its slot.
     /// [`MemberList::position_of`] adds the later states when it needs them.
-    positions: SortedMap<usize, usize>,
+    positions: BTreeMap<usize, usize>,
     /// The types of labels that the family was registered with, apart from the first.
     other_types: Vec<&'static [Encoding]>,
 }
@@ -142,7 +142,7 @@ impl DynamicFamily {
         alias.position.set(position);
         self.table.insert(alias.clone());
         let tables = members.aliases.0.get_or_insert_default();
-        tables.by_slot.get_or_default(slot).push(alias);
+        tables.by_slot.entry(slot).or_default().push(alias);
         tables.count += 1;
         true
     }

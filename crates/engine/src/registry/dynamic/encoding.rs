@@ -8,7 +8,7 @@ use crate::logging::{Level, log_message};
 use crate::options::{DigestedType, Encoding};
 use std::any::TypeId;
 use std::borrow::Cow;
-use tachometer_support::sorted_map::SortedMap;
+use std::collections::BTreeSet;
 
 impl Encoding {
     /// Returns the encoding of the label at `index`. `encodings` is empty if all labels are
@@ -58,8 +58,8 @@ impl Encoding {
     /// Checks that the variants of an enum label have distinct texts. `label` is the label's name.
     pub(super) fn check(self, label: &str) -> Result<(), Error> {
         let Encoding::OneOf(texts, _) = self else { return Ok(()) };
-        let mut seen = SortedMap::new();
-        match texts.iter().find(|text| seen.insert(**text, ()).is_some()) {
+        let mut seen = BTreeSet::new();
+        match texts.iter().find(|text| !seen.insert(**text)) {
             Some(text) => Err(Error::InvalidSetting {
                 setting: "labels",
                 reason: format!(

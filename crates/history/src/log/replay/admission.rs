@@ -6,7 +6,6 @@
 use super::{Replay, Row, SeriesState};
 use crate::store::REFUSED;
 use crate::store::policy::AFTER_EVICTION_STEP;
-use tachometer_support::sort;
 
 impl Replay<'_> {
     /// Appends the IDs of the series that `row` names to `ids`.
@@ -67,7 +66,7 @@ impl Replay<'_> {
         if ended.is_empty() {
             return false;
         }
-        sort::sort(&mut ended);
+        ended.sort();
         for (_, id) in ended {
             if self.store.fixed_bytes() > target {
                 self.store.evict(id);
