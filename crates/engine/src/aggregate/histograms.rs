@@ -11,7 +11,7 @@ use super::{float_histogram, paired};
 use crate::logging::{Level, log_message};
 use crate::registry::omitted::Omitted;
 use crate::{Definition, HistogramSnapshot, Kind, Precision, Unit};
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_kernel::cut::Cutter;
