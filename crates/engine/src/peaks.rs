@@ -90,8 +90,8 @@ impl Peaks {
     /// native histograms, but cannot combine them over series or over time. A value can stay for an
     /// extra third of the window.
     ///
-    /// A quantile is NaN if the window is empty, or has a value that the HDR buckets of a float
-    /// histogram [omit](crate::HistogramSnapshot).
+    /// A quantile is NaN if the window is empty, or if it depends on values that the HDR buckets of
+    /// a float histogram [omit](crate::HistogramSnapshot).
     pub fn quantiles(mut self, patterns: impl IntoIterator<Item = impl Into<String>>) -> Self {
         self.quantiles.extend(patterns.into_iter().map(Into::into));
         self

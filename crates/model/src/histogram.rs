@@ -3,6 +3,7 @@
 mod combine;
 mod explicit;
 pub mod parts;
+mod quantile;
 mod scale;
 
 use explicit::Explicit;
@@ -28,7 +29,8 @@ use tachometer_kernel::histogram::{Counts, Piece, Shape, SharedCounts};
 /// A float histogram also has [exact counts](HistogramSnapshot::explicit) at its bounds. Its HDR
 /// buckets omit values that are negative or NaN, that do not fit its
 /// [unit](HistogramSnapshot::unit), or that arrived only as bucket counts. If any value is omitted,
-/// the minimum and maximum are unknown, and quantiles and buckets come from the exact counts.
+/// the minimum and maximum are unknown, and buckets come from the exact counts. So does a quantile
+/// that the omitted values could change.
 #[derive(Clone, Debug)]
 pub struct HistogramSnapshot {
     precision: Precision,
@@ -189,13 +191,15 @@ impl HistogramSnapshot {
     /// if the histogram is empty or only its count and sum are known.
     ///
     /// The result is the upper bound of a bucket, clamped to the exact minimum and maximum. Its
-    /// error is at most the precision (0.8 % at two significant figures).
+    /// error is at most the precision (0.8 % at two significant figures). If it depends on values
+    /// that the HDR buckets omit, it is the upper bound of an [exact bucket](Self::explicit)
+    /// instead, which can be several times as high.
     pub fn quantile(&self, q: f64) -> Option<u64> {
-        if self.is_empty() || q.is_nan() {
-            return None;
-        }
-        let rank = ((q.clamp(0.0, 1.0) * self.count() as f64).ceil() as u64).clamp(1, self.count());
+        let rank = self.rank_of(q)?;
         if let Some(explicit) = self.explicit_if_hdr_incomplete() {
+            if let Some(value) = self.value_despite_omitted(explicit, rank) {
+                return Some(value);
+            }
             // A histogram without bounds has only a count and a sum, and so no quantiles.
             if explicit.bounds().is_empty() {
                 return None;
@@ -314,6 +318,10 @@ pub trait HistogramExt {
     /// Returns `true` if the HDR buckets hold all values. The result is `false` only for a float
     /// histogram whose HDR buckets omit some or all of its values.
     fn is_hdr_complete(&self) -> bool;
+
+    /// Like [`HistogramSnapshot::quantile`], but returns `None` unless the result has the precision
+    /// of the HDR buckets.
+    fn precise_quantile(&self, q: f64) -> Option<u64>;
 
     /// Returns a copy that has only the HDR buckets.
     fn hdr_only(&self) -> HistogramSnapshot;
@@ -437,6 +445,13 @@ impl HistogramExt for HistogramSnapshot {
     #[inline]
     fn is_hdr_complete(&self) -> bool {
         self.explicit_if_hdr_incomplete().is_none()
+    }
+
+    fn precise_quantile(&self, q: f64) -> Option<u64> {
+        match self.explicit_if_hdr_incomplete() {
+            Some(explicit) => self.value_despite_omitted(explicit, self.rank_of(q)?),
+            None => self.quantile(q),
+        }
     }
 
     fn hdr_only(&self) -> HistogramSnapshot {

@@ -4,7 +4,6 @@ use crate::HistogramSnapshot;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
-use tachometer_model::snapshot::histogram::HistogramExt as _;
 
 /// The number of steps in which the window moves by its length.
 const STEPS: u32 = 3;
@@ -45,12 +44,11 @@ impl RecentValues {
     }
 
     /// Returns the values of the histogram `current` that are in the window. Returns `None` if there
-    /// are none, or if some are known only by an exported bucket, which is too wide for a quantile.
+    /// are none.
     pub(super) fn of(&self, current: &HistogramSnapshot) -> Option<HistogramSnapshot> {
-        let recent = match &self.0.front()?.before {
-            Some(before) => current.since(before).ok()?,
-            None => current.clone(),
-        };
-        recent.is_hdr_complete().then_some(recent)
+        match &self.0.front()?.before {
+            Some(before) => current.since(before).ok(),
+            None => Some(current.clone()),
+        }
     }
 }

@@ -499,3 +499,37 @@ fn a_fraction_that_an_integer_counter_cannot_hold_is_logged_once() {
         "{log}"
     );
 }
+
+#[test]
+fn a_few_values_beyond_the_hdr_buckets_leave_quantiles_precise() {
+    for seed in 0..12_u64 {
+        let registry = Registry::new();
+        let clock = ManualClock::at(Duration::ZERO);
+        let peaks = tachometer::Peaks::new().quantiles(["size"]);
+        let engine =
+            Engine::builder().registry(&registry).manual(&clock).peaks(peaks).start().unwrap();
+        let size =
+            registry.metric("size", "Sizes.").float_histogram(&[0.0, 1.0, 300.0, 1e4]).unwrap();
+
+        let usual = (0..2_000).map(|n| 100.0 + (n * (2 * seed + 7) * 613 % 900) as f64);
+        let odd = [-1.0, 1e-12, 9.5e12][seed as usize % 3];
+        let odd_count = [1, 5, 300, 5_000][seed as usize % 4];
+        let mut values = Vec::from_iter(usual.chain(std::iter::repeat_n(odd, odd_count)));
+        values.iter().for_each(|value| size.record(*value));
+        values.sort_by(f64::total_cmp);
+
+        let snapshot = engine.refresh();
+        for (name, q) in [("size_p50", 0.5), ("size_p90", 0.9), ("size_p99", 0.99)] {
+            let truth = values[(q * values.len() as f64).ceil() as usize - 1];
+            let recent = snapshot.gauge(name).unwrap();
+            if truth == odd {
+                assert!(recent.is_nan(), "seed {seed}: {name} is {recent}");
+                continue;
+            }
+            let total = snapshot.histogram("size").unwrap().quantile(q).unwrap() as f64 / 1e9;
+            for value in [recent, total] {
+                assert!((value / truth - 1.0).abs() < 0.01, "seed {seed}: {value}, not {truth}");
+            }
+        }
+    }
+}
