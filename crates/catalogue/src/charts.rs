@@ -26,10 +26,13 @@ pub const EXACT_COUNT: [&str; 4] = [
 ];
 
 /// Replaces each `increase` of a selector in `expression` with [`EXACT_COUNT`]. The selectors must
-/// be those of integer counters.
+/// be those of integer counters. An expression that already counts exactly is left as it is.
 #[inline]
 pub fn with_exact_counts(expression: &str) -> String {
     const CALL: &str = "increase(";
+    if expression.contains("<= bool min_over_time(") {
+        return expression.to_owned();
+    }
     let (mut exact, mut rest) = (String::new(), expression);
     while let Some((before, arguments)) = rest.split_once(CALL) {
         exact += before;
