@@ -73,12 +73,8 @@ fn the_configuration_reference_is_current() {
 #[test]
 fn commands_with_values_in_the_manual_have_their_required_arguments() {
     let mut count = 0;
-    for entry in std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs")).unwrap() {
-        let page = entry.unwrap().path();
-        if page.extension().is_none_or(|extension| extension != "md") {
-            continue;
-        }
-        let text = std::fs::read_to_string(&page).unwrap();
+    let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    for (page, text) in test_support::manual::pages(&root) {
         for line in text.split('`').filter(|code| code.starts_with("tacho ")) {
             let words: Vec<_> = line.split_whitespace().collect();
             if words.windows(2).any(|pair| pair[0].starts_with("--")) {

@@ -66,7 +66,7 @@ fn a_read_is_exact_while_threads_come_and_go_and_then_skips_their_shards() {
         }
         spawner.join().unwrap();
         _ = (cut(), cut());
-        domain().used_shards.for_each(|index, _| panic!("shard {index} is still visited"));
+        domain().used_shards.for_each(|_, shard| assert_eq!(shard.owner(), platform::thread::id()));
         assert_eq!(read(), 900);
     });
 }

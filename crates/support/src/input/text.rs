@@ -36,8 +36,8 @@ pub fn decoded(bytes: &[u8]) -> Result<String, String> {
 /// Text without a UTF-16 mark is not validated, so the result may be invalid UTF-8.
 pub fn utf8(bytes: &[u8]) -> Cow<'_, [u8]> {
     let (text, to_unit): (_, fn([u8; 2]) -> u16) = match bytes {
-        [0xFF, 0xFE, text @ ..] => (text, u16::from_le_bytes),
-        [0xFE, 0xFF, text @ ..] => (text, u16::from_be_bytes),
+        [0xFF, 0xFE, text @ ..] if !text.is_empty() => (text, u16::from_le_bytes),
+        [0xFE, 0xFF, text @ ..] if !text.is_empty() => (text, u16::from_be_bytes),
         [0xEF, 0xBB, 0xBF, text @ ..] | text => return Cow::Borrowed(text),
     };
     let units = text.chunks(2).map(|pair| to_unit([pair[0], *pair.get(1).unwrap_or(&0)]));
