@@ -336,6 +336,10 @@ fn a_restart_sends_what_the_webhook_has_not_accepted() {
         let monitor = builder(&config, &clock, run).start_without_listener().unwrap();
         monitor.engine().registry().gauge("level", "A.").unwrap().set(f64::from(level));
         advance(&monitor, &clock, 3);
+        if !is_delivered {
+            // A first attempt that the stop overtakes is not repeated.
+            hook.wait_for(request_count - 1);
+        }
         assert_eq!((monitor.stop(), hook.requests().len()), (is_delivered, request_count), "{run}");
     }
     assert!(hook.requests().iter().all(|request| request.body.contains("run-0")));

@@ -365,10 +365,11 @@ fn a_float_histogram_has_precise_quantiles_for_the_values_that_it_can_hold() {
     assert_eq!(added.quantile(0.99), Some(490_000_000));
     assert!(added.quantile(0.5).unwrap().abs_diff(260_000_000) <= 2_600_000);
 
-    // The total includes the negative value, so only the declared bounds are available.
+    // The total includes the negative value, so its extremes and HDR buckets are unknown.
     let cumulative = now.histogram("wait").unwrap();
     assert_eq!((cumulative.count(), cumulative.min(), cumulative.max()), (101, None, None));
-    assert_eq!(cumulative.quantile(0.5), Some(500_000_000));
+    assert_eq!(cumulative.quantile(0.5), added.quantile(0.5));
+    assert_eq!(cumulative.quantile(0.0), Some(250_000_000));
     assert!(cumulative.buckets().eq([(0, 250_000_000, 1), (250_000_001, 500_000_000, 100)]));
 }
 
