@@ -74,14 +74,15 @@ impl Store {
 
     /// The memory that counts against the limit, in bytes.
     pub(crate) fn bytes(&self) -> usize {
-        let tier_bytes: usize = self.tiers.iter().map(Tier::heap_bytes).sum();
+        let tier_bytes: usize =
+            self.tiers.iter().map(|tier| size_of::<Tier>() + tier.heap_bytes()).sum();
         let sink_bytes = self.sink.as_ref().map_or(0, |sink| sink.heap_bytes());
         let job_bytes: usize =
             self.memory.compression_jobs.iter().map(CompressionJob::heap_bytes).sum();
         let other_bytes =
             self.delta.heap_bytes() + self.timeline.heap_bytes() + self.recordings.heap_bytes();
         let series_bytes = self.fixed_bytes() + self.vacant_bytes() + self.series.definition_bytes;
-        series_bytes + tier_bytes + job_bytes + sink_bytes + other_bytes
+        size_of::<Store>() + series_bytes + tier_bytes + job_bytes + sink_bytes + other_bytes
     }
 
     /// The number of chunks in all tiers.
