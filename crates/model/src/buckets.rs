@@ -19,7 +19,7 @@ pub enum Buckets {
     /// |---|---|---|
     /// | nanoseconds | 1 µs to an hour | 29 |
     /// | bytes | 64 B to 64 GiB | 16 |
-    /// | billionths | 0.001 to 10¹⁰ | 31 |
+    /// | billionths | 0.001 to 10¹² | 32 |
     /// | any other | 1 to 10¹² | 30 |
     ///
     /// The first value beyond the last bound logs a warning that names the metric.
@@ -56,10 +56,9 @@ const WIDE_COUNT: &[f64] = &[
     1.0, 2.0, 5.0, 10.0, 20.0, 50.0, 100.0, 200.0, 500.0, 1e3, 2e3, 5e3, 1e4, 2e4, 5e4, 1e5, 3e5,
     1e6, 3e6, 1e7, 3e7, 1e8, 3e8, 1e9, 3e9, 1e10, 3e10, 1e11, 3e11, 1e12,
 ];
-/// Billionths fit 64 bits up to 1.8 × 10¹⁰.
-const WIDE_FRACTION: &[f64] = &[
-    1e-3, 3e-3, 1e-2, 3e-2, 0.1, 0.2, 0.5, 1.0, 2.0, 5.0, 10.0, 20.0, 50.0, 100.0, 200.0, 500.0,
-    1e3, 3e3, 1e4, 3e4, 1e5, 3e5, 1e6, 3e6, 1e7, 3e7, 1e8, 3e8, 1e9, 3e9, 1e10,
+pub(crate) const WIDE_FRACTION: &[f64] = &[
+    1e-3, 3e-3, 1e-2, 3e-2, 0.1, 0.2, 0.5, 1.0, 3.0, 10.0, 30.0, 100.0, 300.0, 1e3, 3e3, 1e4, 3e4,
+    1e5, 3e5, 1e6, 3e6, 1e7, 3e7, 1e8, 3e8, 1e9, 3e9, 1e10, 3e10, 1e11, 3e11, 1e12,
 ];
 
 impl Buckets {
@@ -120,7 +119,7 @@ mod tests {
         for (unit, len, last) in [
             (Unit::Nanoseconds, 29, 3_600.0),
             (Unit::Bytes, 16, (64_u64 << 30) as f64),
-            (Unit::Billionths, 31, 1e10),
+            (Unit::Billionths, 32, 1e12),
             (Unit::None, 30, 1e12),
         ] {
             let bounds = Buckets::Auto.bounds(unit);

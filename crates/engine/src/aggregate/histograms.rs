@@ -259,7 +259,13 @@ fn read_changed(
             extremes = Extremes::default();
         }
 
-        if family.bounds.last().is_some_and(|last| extremes.max > *last) {
+        let is_beyond_bounds = match row_cells {
+            Cells::None => family.bounds.last().is_some_and(|last| extremes.max > *last),
+            _ => next.as_ref().and_then(HistogramSnapshot::explicit).is_some_and(|all| {
+                all.cumulative().last().is_some_and(|within| *within < all.count())
+            }),
+        };
+        if is_beyond_bounds {
             warn_if_beyond_default_bounds(definition);
         }
         if let (Some(increases), Some(next)) = (&mut increases, &next) {

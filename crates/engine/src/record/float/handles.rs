@@ -55,7 +55,7 @@ macro_rules! float_handle {
 /// as negative numbers. For a time range that contains such a value, quantiles are estimated from
 /// the registered bounds instead.
 ///
-/// The HDR buckets store billionths, or whole units if one of the bounds is above 10¹⁰. They cannot
+/// The HDR buckets store billionths, or whole units if you give a bound above 10¹⁰. They cannot
 /// hold a value that is negative or NaN, that is above 9.2 × 10⁹ (9.2 × 10¹⁸ with whole units), or
 /// that would change by more than 0.2 % when rounded.
 ///
