@@ -461,9 +461,7 @@ impl Table {
         let conversion =
             conversion.unwrap_or_else(|| Conversion::from_name(raw_name, Conversion::BILLIONTHS));
         let buckets = match self.bounds.get(key) {
-            Some(bounds) if kind == Kind::Histogram => {
-                exported_buckets(raw_name, bounds, conversion.unit)
-            }
+            Some(bounds) if kind == Kind::Histogram => exported_buckets(raw_name, bounds),
             Some(bounds) if kind == Kind::FloatHistogram => Buckets::computed(bounds),
             _ => Buckets::Auto,
         };
@@ -511,13 +509,9 @@ impl Table {
 
 /// Returns the buckets of a histogram. Infinite bounds are left out, because they would count all
 /// values or none.
-fn exported_buckets(name: &str, bounds: &[f64], unit: Unit) -> Buckets {
+fn exported_buckets(name: &str, bounds: &[f64]) -> Buckets {
     let bounds = Vec::from_iter(bounds.iter().copied().filter(|bound| !bound.is_infinite()));
-    let mut buckets = Buckets::computed(&bounds);
-    // Only a float histogram can have a negative bound.
-    if bounds.iter().any(|bound| *bound < 0.0) {
-        buckets = Buckets::Explicit(buckets.bounds(unit));
-    }
+    let buckets = Buckets::of_any_sign(&bounds);
     check_buckets(buckets, name).map(|()| buckets).unwrap_or_else(|error| {
         log_message(Level::Warn, format_args!("{error}; using the default bounds"));
         Buckets::Auto

@@ -88,6 +88,15 @@ impl Buckets {
         Buckets::Fixed(lists.entry(bits).or_insert_with(|| bounds.to_vec().leak()))
     }
 
+    /// Like [`Buckets::computed`], for bounds that any kind of histogram may be given. Only a float
+    /// histogram can have a negative bound, so with one the result is [`Buckets::Explicit`].
+    #[doc(hidden)]
+    pub fn of_any_sign(bounds: &[f64]) -> Buckets {
+        let fixed = Buckets::computed(bounds);
+        let has_negative = bounds.iter().any(|bound| *bound < 0.0);
+        if has_negative { Buckets::Explicit(fixed.bounds(Unit::None)) } else { fixed }
+    }
+
     /// Returns the bounds for a histogram of `unit`.
     pub fn bounds(self, unit: Unit) -> &'static [f64] {
         let (wide, compact) = match unit {

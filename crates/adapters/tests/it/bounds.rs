@@ -82,3 +82,26 @@ fn bounds_in_another_unit_count_the_values_that_equal_them() {
         assert_eq!(buckets(&registry).1, counts(&bounds, &values), "{unit}");
     }
 }
+
+#[test]
+fn configured_bounds_can_be_negative() {
+    let (bounds, values) = ([-2.5, -1.0, 0.0, 4.0], [-3.0, -2.5, -0.5, 0.0, 0.0, 4.0, 9.0]);
+    let configured = || {
+        let registry = Registry::new();
+        registry.configure(RegistrySettings::new().buckets_of("skew", &bounds)).unwrap();
+        registry
+    };
+    let [adapted, floats, whole] = [(); 3].map(|()| configured());
+    let float_histogram = floats.metric("skew", "Skew.").float_histogram(&[1.0]).unwrap();
+    metrics::with_local_recorder(&Recorder::new(&adapted).unwrap(), || {
+        for value in values {
+            metrics::histogram!("skew").record(value);
+            float_histogram.record(value);
+        }
+    });
+    for registry in [adapted, floats] {
+        assert_eq!(buckets(&registry), (bounds.into(), counts(&bounds, &values)));
+    }
+    whole.histogram("skew", "Skew.").unwrap().record_all(&[0, 4, 5]);
+    assert_eq!(buckets(&whole).1, [0, 0, 1, 2]);
+}

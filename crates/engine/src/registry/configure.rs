@@ -3,7 +3,7 @@
 use super::settings::{RegistrySettings, check_settings, narrowest_match};
 use super::{Registry, Tables};
 use crate::logging::{Level, log_message};
-use crate::{Buckets, Error, Kind, Precision};
+use crate::{Buckets, Error, Kind, Precision, Unit};
 use tachometer_kernel::locks;
 use tachometer_model::definition::as_exported;
 
@@ -42,7 +42,8 @@ impl Registry {
         let missed = tables.families.keys().find(|name| {
             let bounds = float_buckets(&tables, name).zip(narrowest_match(configured, name));
             // The early metrics have just had a warning of their own.
-            bounds.is_some_and(|(registered, configured)| registered != configured)
+            let list = |buckets: Buckets| buckets.bounds(Unit::None);
+            bounds.is_some_and(|(registered, configured)| list(registered) != list(configured))
                 && !tables.early_metrics.iter().any(|metric| metric.name == **name)
         });
         let missed = missed.cloned();

@@ -78,11 +78,11 @@ impl RegistrySettings {
     ///
     /// This applies to every kind of histogram that is registered afterwards, with or without
     /// labels. Histograms of the `prometheus` packages, and those that are read from elsewhere,
-    /// keep their bounds.
+    /// keep their bounds. With a negative bound, a histogram is exported as a float histogram.
     pub fn buckets_of(mut self, pattern: impl Into<String>, bounds: &[f64]) -> Self {
         let pattern = pattern.into();
         self.buckets.retain(|(other, _)| *other != pattern);
-        self.buckets.push((pattern, Buckets::computed(bounds)));
+        self.buckets.push((pattern, Buckets::of_any_sign(bounds)));
         self
     }
 
