@@ -135,10 +135,9 @@ fn check_operations(histogram: &HistogramSnapshot) {
     assert_eq!((doubled.min(), doubled.max()), (histogram.min(), histogram.max()));
     let restored = doubled.since(histogram).expect("the same precision");
     assert_eq!((restored.count(), restored.sum()), (histogram.count(), histogram.sum()));
-    // A float histogram without bounds or extremes has only a count and a sum, so it has no median.
-    let has_no_bounds = histogram.explicit().is_some_and(|buckets| buckets.bounds().is_empty());
-    let has_no_median = histogram.is_empty() || has_no_bounds && histogram.max().is_none();
-    assert_eq!(histogram.quantile(0.5).is_none(), has_no_median);
+    // A histogram has extremes if its HDR buckets hold all values, and then it also has quantiles.
+    assert!(histogram.max().is_none() || histogram.quantile(0.5).is_some());
+    assert!(!histogram.is_empty() || histogram.quantile(0.5).is_none());
     let counted: u64 = histogram.buckets().map(|(_, _, count)| count).sum();
     assert_eq!(counted, histogram.count());
 }

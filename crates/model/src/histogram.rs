@@ -29,8 +29,8 @@ use tachometer_kernel::histogram::{Counts, Piece, Shape, SharedCounts};
 /// A float histogram also has [exact counts](HistogramSnapshot::explicit) at its bounds. Its HDR
 /// buckets omit values that are negative or NaN, that do not fit its
 /// [unit](HistogramSnapshot::unit), or that arrived only as bucket counts. If any value is omitted,
-/// the minimum and maximum are unknown, and buckets come from the exact counts. So does a quantile
-/// that the omitted values could change.
+/// the minimum and maximum are unknown, and so is a quantile that the omitted values could change.
+/// Buckets then come from the exact counts.
 #[derive(Clone, Debug)]
 pub struct HistogramSnapshot {
     precision: Precision,
@@ -187,33 +187,29 @@ impl HistogramSnapshot {
         self.has_extremes().then(|| self.counts.extremes().max)
     }
 
-    /// Returns the value at or below which the fraction `q` (0 to 1) of all values lies, or `None`
-    /// if the histogram is empty or only its count and sum are known.
+    /// Returns the value at or below which the fraction `q` (0 to 1) of all values lies, in the
+    /// histogram's [unit](Self::unit).
     ///
     /// The result is the upper bound of a bucket, clamped to the exact minimum and maximum. Its
-    /// error is at most the precision (0.8 % at two significant figures). If it depends on values
-    /// that the HDR buckets omit, it is the upper bound of an [exact bucket](Self::explicit)
-    /// instead, which can be several times as high.
+    /// error is at most the precision (0.8 % at two significant figures).
+    ///
+    /// Returns `None` if the histogram is empty, or if the quantile depends on values that the HDR
+    /// buckets omit. [`ExplicitBuckets::quantile`] then gives an estimate.
     pub fn quantile(&self, q: f64) -> Option<u64> {
         let rank = self.rank_of(q)?;
         if let Some(explicit) = self.explicit_if_hdr_incomplete() {
-            if let Some(value) = self.value_despite_omitted(explicit, rank) {
-                return Some(value);
-            }
-            // A histogram without bounds has only a count and a sum, and so no quantiles.
-            if explicit.bounds().is_empty() {
-                return None;
-            }
-            let mut cumulative = 0_u64;
-            return explicit.values_at_upper_bounds(self.unit).find_map(|(value, count)| {
-                cumulative = cumulative.saturating_add(count);
-                (cumulative >= rank).then_some(value)
-            });
+            return self.value_despite_omitted(explicit, rank);
         }
         if q <= 0.0 {
             return self.min();
         }
         Some(self.counts.bound_at_rank(rank)?.max(self.min()?).min(self.max()?))
+    }
+
+    /// Like [`HistogramSnapshot::quantile`], in the exported unit. That is the unit in which a float
+    /// histogram takes its values. The quantiles 0 and 1 are the minimum and the maximum.
+    pub fn quantile_exported(&self, q: f64) -> Option<f64> {
+        self.quantile(q).map(|value| value as f64 / self.unit.divisor() as f64)
     }
 
     /// Returns a quantile as a duration, for a histogram of nanoseconds or of durations.
@@ -318,10 +314,6 @@ pub trait HistogramExt {
     /// Returns `true` if the HDR buckets hold all values. The result is `false` only for a float
     /// histogram whose HDR buckets omit some or all of its values.
     fn is_hdr_complete(&self) -> bool;
-
-    /// Like [`HistogramSnapshot::quantile`], but returns `None` unless the result has the precision
-    /// of the HDR buckets.
-    fn precise_quantile(&self, q: f64) -> Option<u64>;
 
     /// Returns a copy that has only the HDR buckets.
     fn hdr_only(&self) -> HistogramSnapshot;
@@ -445,13 +437,6 @@ impl HistogramExt for HistogramSnapshot {
     #[inline]
     fn is_hdr_complete(&self) -> bool {
         self.explicit_if_hdr_incomplete().is_none()
-    }
-
-    fn precise_quantile(&self, q: f64) -> Option<u64> {
-        match self.explicit_if_hdr_incomplete() {
-            Some(explicit) => self.value_despite_omitted(explicit, self.rank_of(q)?),
-            None => self.quantile(q),
-        }
     }
 
     fn hdr_only(&self) -> HistogramSnapshot {

@@ -10,7 +10,8 @@ use tachometer_engine::columns::{HistogramExt as _, shape_of};
 /// The values that a histogram recorded between two snapshots. Returned by
 /// [`Recorded::assert_histogram`](super::Recorded::assert_histogram).
 ///
-/// Values are in the recorded unit, such as nanoseconds, bytes or items. Each assertion returns
+/// An expected integer is in the recorded unit, such as nanoseconds, bytes or items. An expected
+/// float is in the exported unit, which is what a float histogram takes. Each assertion returns
 /// `self`, so that assertions can be chained.
 ///
 /// A float histogram counts some values, such as negative ones, only in its explicit buckets. If it
@@ -22,6 +23,30 @@ pub struct RecordedHistogram {
     pub(super) series: String,
     pub(super) histogram: HistogramSnapshot,
 }
+
+/// What a [`RecordedHistogram`] is compared with: the integer `T`, or an `f64`.
+pub trait Expected<T> {
+    /// Converts the value to the recorded unit, of which `divisor` make one exported unit.
+    fn to_recorded(self, divisor: u64) -> T;
+}
+
+macro_rules! expected {
+    ($($integer:ty),+) => {$(
+        impl Expected<$integer> for $integer {
+            fn to_recorded(self, _: u64) -> $integer {
+                self
+            }
+        }
+
+        impl Expected<$integer> for f64 {
+            fn to_recorded(self, divisor: u64) -> $integer {
+                assert!(self >= 0.0, "{self} is not in the recorded unit; check `snapshot()`");
+                (self * divisor as f64).round() as $integer
+            }
+        }
+    )+};
+}
+expected!(u64, u128);
 
 impl RecordedHistogram {
     /// Returns the recorded values.
@@ -44,8 +69,9 @@ impl RecordedHistogram {
     /// # Panics
     /// Panics if the sum differs from `expected`.
     #[track_caller]
-    pub fn sum(self, expected: u128) -> Self {
+    pub fn sum(self, expected: impl Expected<u128>) -> Self {
         let sum = self.histogram.sum();
+        let expected = expected.to_recorded(self.histogram.unit().divisor());
         self.assert_equal("sum", sum, expected)
     }
 
@@ -54,7 +80,7 @@ impl RecordedHistogram {
     /// # Panics
     /// Panics if the minimum is in another bucket, or if there are no values.
     #[track_caller]
-    pub fn min(self, expected: u64) -> Self {
+    pub fn min(self, expected: impl Expected<u64>) -> Self {
         let actual = self.histogram.min();
         self.assert_same_bucket("minimum", actual, expected)
     }
@@ -64,7 +90,7 @@ impl RecordedHistogram {
     /// # Panics
     /// Panics if the maximum is in another bucket, or if there are no values.
     #[track_caller]
-    pub fn max(self, expected: u64) -> Self {
+    pub fn max(self, expected: impl Expected<u64>) -> Self {
         let actual = self.histogram.max();
         self.assert_same_bucket("maximum", actual, expected)
     }
@@ -75,7 +101,7 @@ impl RecordedHistogram {
     /// # Panics
     /// Panics if the quantile is in another bucket, or if there are no values.
     #[track_caller]
-    pub fn quantile(self, q: f64, expected: u64) -> Self {
+    pub fn quantile(self, q: f64, expected: impl Expected<u64>) -> Self {
         let actual = self.histogram.quantile(q);
         self.assert_same_bucket(&format!("quantile {q}"), actual, expected)
     }
@@ -139,8 +165,14 @@ impl RecordedHistogram {
     }
 
     #[track_caller]
-    fn assert_same_bucket(self, statistic: &str, actual: Option<u64>, expected: u64) -> Self {
+    fn assert_same_bucket(
+        self,
+        statistic: &str,
+        actual: Option<u64>,
+        expected: impl Expected<u64>,
+    ) -> Self {
         self.require_hdr_buckets();
+        let expected = expected.to_recorded(self.histogram.unit().divisor());
         let (low, high) = bucket_range_of(&self.histogram, expected);
         if !actual.is_some_and(|actual| (low..=high).contains(&actual)) {
             let mismatch_message = self.mismatch_message(statistic, &actual, &expected);

@@ -54,7 +54,7 @@ mod waiting;
 
 pub use accuracy::{Accuracy, QuantileError, Workload};
 pub use collector::Collector;
-pub use histogram::RecordedHistogram;
+pub use histogram::{Expected, RecordedHistogram};
 pub use load::{Arrivals, ClosedLoop, LoopClient, OpenLoop, Operation, Step, Values};
 pub use memory::ProcessMemory;
 pub use network::{Fate, Link, Network, NetworkBuilder, Partition};

@@ -94,9 +94,8 @@ impl SeriesPeak {
             match (gauge.companion.quantile, &recent) {
                 (None, _) => gauge.value = self.max.get().unwrap_or(0.0),
                 (Some(quantile), Some(recent)) => {
-                    let value =
-                        recent.as_ref().and_then(|recent| recent.precise_quantile(quantile));
-                    gauge.value = value.map_or(f64::NAN, |value| value as f64 / divisor);
+                    let value = recent.as_ref().and_then(|it| it.quantile_exported(quantile));
+                    gauge.value = value.unwrap_or(f64::NAN);
                 }
                 (Some(_), None) => {}
             }

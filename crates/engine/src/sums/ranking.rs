@@ -367,7 +367,10 @@ impl Scores {
             let value = match increase {
                 Amount::Integer(count) => count as f64 / divisor / seconds,
                 Amount::Float(total) => total / seconds,
-                Amount::Histogram(values) => values.quantile(QUANTILE)? as f64 / divisor,
+                Amount::Histogram(values) => {
+                    let estimate = || values.explicit()?.quantile(QUANTILE);
+                    values.quantile_exported(QUANTILE).or_else(estimate)?
+                }
             };
             (!value.is_nan()).then(|| (group.clone(), sign * value))
         };

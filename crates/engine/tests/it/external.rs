@@ -224,7 +224,7 @@ fn merging_histograms_with_different_bounds_keeps_only_known_counts() {
                 (merged.count(), merged.sum_exported(), merged.min(), merged.max()),
                 (count, sum, None, None)
             );
-            assert_eq!(merged.quantile(0.5).is_none(), bounds.is_empty());
+            assert_eq!(explicit.quantile(0.5).is_none(), bounds.is_empty());
         }
     }
 }

@@ -369,7 +369,7 @@ fn a_float_histogram_has_precise_quantiles_for_the_values_that_it_can_hold() {
     let cumulative = now.histogram("wait").unwrap();
     assert_eq!((cumulative.count(), cumulative.min(), cumulative.max()), (101, None, None));
     assert_eq!(cumulative.quantile(0.5), added.quantile(0.5));
-    assert_eq!(cumulative.quantile(0.0), Some(250_000_000));
+    assert_eq!(cumulative.quantile(0.0), None);
     assert!(cumulative.buckets().eq([(0, 250_000_000, 1), (250_000_001, 500_000_000, 100)]));
 }
 
@@ -525,9 +525,10 @@ fn a_few_values_beyond_the_hdr_buckets_leave_quantiles_precise() {
             let recent = snapshot.gauge(name).unwrap();
             if truth == odd {
                 assert!(recent.is_nan(), "seed {seed}: {name} is {recent}");
+                assert_eq!(snapshot.histogram("size").unwrap().quantile(q), None, "seed {seed}");
                 continue;
             }
-            let total = snapshot.histogram("size").unwrap().quantile(q).unwrap() as f64 / 1e9;
+            let total = snapshot.histogram("size").unwrap().quantile_exported(q).unwrap();
             for value in [recent, total] {
                 assert!((value / truth - 1.0).abs() < 0.01, "seed {seed}: {value}, not {truth}");
             }

@@ -282,3 +282,16 @@ fn float_metrics_are_asserted_with_their_fractions() {
     }
     test.cut().assert_only_changed(&[]);
 }
+
+#[test]
+fn floats_are_asserted_in_the_unit_that_they_were_recorded_in() {
+    let test = Collector::new();
+    let scores = test.registry().metric("score", "Scores.").float_histogram(&[1.0]).unwrap();
+    scores.record_all(&[0.25, 0.1, 7.0]);
+    let recorded = test.cut();
+    let scores = || recorded.assert_histogram("score", &[]);
+    scores().sum(7.35).min(0.1).quantile(0.5, 0.25).max(7.0);
+    assert_eq!(scores().snapshot().quantile_exported(1.0), Some(7.0));
+    let wrong = std::panic::AssertUnwindSafe(|| scores().quantile(0.5, 0.26));
+    assert!(std::panic::catch_unwind(wrong).is_err());
+}

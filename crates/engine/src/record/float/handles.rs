@@ -50,10 +50,10 @@ macro_rules! float_handle {
 /// [group](crate::group).
 ///
 /// The histogram also counts its values in fine-grained HDR buckets. Snapshots and queries
-/// therefore report quantiles with a relative error of at most 1 %, and the minimum and maximum to
+/// therefore report [quantiles](crate::HistogramSnapshot::quantile_exported) with a relative error of at most 1 %, and the minimum and maximum to
 /// nine decimal places. The HDR buckets [cannot hold](crate::HistogramSnapshot) some values, such
-/// as negative numbers. For a time range that contains such a value, quantiles are estimated from
-/// the registered bounds instead.
+/// as negative numbers. A snapshot gives no quantile that depends on such values, and PromQL
+/// estimates it from the registered bounds.
 ///
 /// The HDR buckets store billionths, or whole units if you give a bound above 10¹⁰. They cannot
 /// hold a value that is negative or NaN, that is above 9.2 × 10⁹ (9.2 × 10¹⁸ with whole units), or
