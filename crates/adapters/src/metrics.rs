@@ -36,7 +36,8 @@
 //!
 //! No value is rounded across a bucket bound, so the count at each bound is exact.
 //!
-//! A value that does not fit these integers, such as a negative one, is counted too. From then on,
+//! A value that does not fit these integers, such as a negative one, NaN, or one that rounding would
+//! change by over 0.2 %, is counted too. From then on,
 //! snapshots have the metric as a [`FloatHistogram`] with the same bounds.
 //!
 //! # Names and labels
@@ -73,7 +74,7 @@
 //! - `conflict`: an update to a metric whose name is already used by another type, such as a gauge
 //!   with the name of a counter. A standard `process_*` counter or gauge that the registry already
 //!   exports from another source is ignored without being counted.
-//! - `value`: a value of a histogram that is infinite or NaN.
+//! - `value`: a value that needs a float histogram, while the process has no room for one.
 //! - `limit`: a request for a series beyond the metric's [limit](Recorder::limit). The series
 //!   `overflow="true"` is used instead. The values of gauges and of `absolute` do not add up, so
 //!   they are not exported. A gauge that fits later starts at its true value. If more than 10,000

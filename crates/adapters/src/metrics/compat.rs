@@ -28,7 +28,8 @@ use tachometer_engine::{Buckets, Error, Kind, Registry, SummarySettings, Unit};
 ///   the metric's name already ends in `sum` or `count`, that suffix is not added again.
 /// - A histogram that has buckets is a [float histogram](tachometer_engine::FloatHistogram), with
 ///   exact counts at the bucket bounds.
-/// - Values can be negative or of any size. NaN and infinite values are rejected.
+/// - Values can be negative or of any size. NaN and infinite values are in the count and the sum, but
+///   not in the quantiles.
 ///
 /// Label names, series limits and rejected updates are as in the [default mode](super). If the
 /// application gives a summary a label named `quantile`, that label is renamed to

@@ -417,9 +417,6 @@ impl Handle<Histogram> {
 
     /// Records a value, in the exported unit, that the histogram's buckets cannot hold.
     fn record_omitted(&self, value: f64, n: u64) {
-        if !value.is_finite() {
-            return self.registrar.refused.value.add(n);
-        }
         self.record_or_restore(|| {
             // The lock keeps the series from expiring until the value is recorded.
             let registration = &mut *self.registration.lock();
@@ -451,21 +448,21 @@ impl<M: NativeMetric> Handle<M> {
         }
     }
 
-    /// Records a value that is invalid, that may have an exemplar, or that the HDR buckets of a
+    /// Records a value that is not finite, that may have an exemplar, or that the HDR buckets of a
     /// summary omit.
     #[cold]
     #[inline(never)]
     fn record_special_float(&self, value: f64, n: u64) {
-        let Some(buckets) = self.buckets.as_ref().filter(|_| value.is_finite()) else {
+        let Some(buckets) = self.buckets.as_ref() else {
             return self.registrar.refused.value.add(n);
         };
-        if n > 0 && buckets.is_omitted_from_summary(value) {
+        if n > 0 && value.is_finite() && buckets.is_omitted_from_summary(value) {
             self.record_or_restore(|| {
                 let slot = self.registration.lock().slot.clone();
                 slot.map(|slot| slot.add_omitted(value, n)).is_some()
             });
         }
-        let trace = current_trace();
+        let trace = current_trace().filter(|_| n > 0);
         self.record_or_restore(|| match trace {
             Some(ids) => buckets.record_traced(&self.lease, value, n, ids),
             None => buckets.record(&self.lease, value, n),

@@ -149,7 +149,8 @@ pub(super) fn record_float<const IS_TRACED: bool>(
     }
 }
 
-/// Records a value, in the exported unit, that the histogram's buckets cannot hold.
+/// Records a value, in the exported unit, that the histogram's buckets cannot hold. Like the SDK,
+/// it ignores one that is not finite.
 #[cold]
 fn record_omitted(resolved: &ResolvedSeries<Histogram>, value: f64, registrar: &Registrar) {
     let find = || OmittedValues::of(&registrar.registry.upgrade()?, &resolved.slot);

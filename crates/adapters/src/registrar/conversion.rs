@@ -15,19 +15,22 @@ pub(crate) struct Conversion {
     pub(crate) tolerance: f64,
 }
 
+/// The largest share of a value that rounding may change, where fractions are expected. Together
+/// with the width of a bucket, that keeps quantiles within 1 %.
+const TOLERANCE: f64 = 1.0 / 512.0;
+
 impl Conversion {
     /// For whole numbers.
     pub(crate) const INTEGERS: Conversion =
         Conversion { unit: Unit::None, scale: 1.0, tolerance: 0.0 };
-    /// For fractional values. They are recorded in billionths, so a `u64` holds up to 18 billion. None
-    /// is rounded to zero.
+    /// For fractional values. They are recorded in billionths, so a `u64` holds up to 18 billion.
     pub(crate) const BILLIONTHS: Conversion =
-        Conversion { unit: Unit::Billionths, scale: 1e9, tolerance: 0.5 };
+        Conversion { unit: Unit::Billionths, scale: 1e9, tolerance: TOLERANCE };
 
     /// For durations. `nanoseconds` is the length of the caller's unit, such as 1e6 for
     /// milliseconds.
     pub(crate) const fn time(nanoseconds: f64) -> Conversion {
-        Conversion { unit: Unit::Nanoseconds, scale: nanoseconds, tolerance: 1.0 }
+        Conversion { unit: Unit::Nanoseconds, scale: nanoseconds, tolerance: TOLERANCE }
     }
 
     /// For sizes. `bytes` is the size of the caller's unit, such as 1024 for kibibytes.
@@ -36,7 +39,7 @@ impl Conversion {
         Conversion {
             unit: Unit::Bytes,
             scale: bytes,
-            tolerance: if bytes > 1.0 { 0.5 } else { 0.0 },
+            tolerance: if bytes > 1.0 { TOLERANCE } else { 0.0 },
         }
     }
 
@@ -47,7 +50,7 @@ impl Conversion {
             name if name.ends_with("_bytes") => Conversion::size(1.0),
             // Nanosecond values are too large for `BILLIONTHS`, and have no meaningful fractions.
             name if name.ends_with("_ns") || name.ends_with("_nanoseconds") => {
-                Conversion { tolerance: 1.0, ..Conversion::INTEGERS }
+                Conversion { tolerance: TOLERANCE, ..Conversion::INTEGERS }
             }
             _ => fallback,
         }
@@ -117,6 +120,8 @@ mod tests {
             1.5,
             2.5,
             12.6,
+            300.5,
+            301.5,
             two_pow_52 - 0.5,
             two_pow_52 - 1.0,
             two_pow_52,
@@ -126,7 +131,9 @@ mod tests {
         let magnitudes = (0..64).map(|bits| 1.371_828 * 2_f64.powi(bits));
         for value in boundaries.into_iter().chain(magnitudes) {
             let expected = value.round_ties_even() as u64;
-            assert_eq!(Conversion::time(1.0).to_integer(value), Some(expected), "{value}");
+            let is_close = (expected as f64 - value).abs() <= value / 512.0;
+            let converted = Conversion::time(1.0).to_integer(value);
+            assert_eq!(converted, is_close.then_some(expected), "{value}");
         }
     }
 }

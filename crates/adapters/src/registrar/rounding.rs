@@ -76,8 +76,8 @@ impl Rounding {
             return Some(nearest);
         }
         let (low, high) = self.integers[self.bounds.bucket(value)];
-        // A value that has not been rounded to zero must not become zero now.
-        (low <= high && high > 0).then(|| nearest.clamp(low, high))
+        // A step of one must be a small share of the value.
+        (low <= high && nearest >= 512).then(|| nearest.clamp(low, high))
     }
 
     /// Converts `value` to the nearest float of the exported unit that is in its bucket.

@@ -224,3 +224,18 @@ fn a_window_of_the_history_has_the_snapshot_in_which_the_unit_changes() {
         assert_eq!((all.count(), all.sum_exported()), (5, f64::from(4 * integer) + 0.25));
     }
 }
+
+#[test]
+fn rounding_distorts_neither_sums_nor_quantiles() {
+    for (number, value) in [(0, 1.4e-9), (1, 1.4e-9), (1, 20.5e-9), (2, 300.25), (3, 5_466.3)] {
+        let registry = Registry::new();
+        let (name, record) = histogram(&registry, number);
+        (0..1_000).for_each(|_| record(value));
+        let all = manual_engine(&registry).refresh().histogram(name).unwrap();
+        assert!((all.sum_exported() / (1_000.0 * value) - 1.0).abs() < 1e-9, "{name}: {all:?}");
+        match all.quantile_exported(0.99) {
+            Some(p99) => assert!((p99 / value - 1.0).abs() < 0.01, "{name}: {p99}"),
+            None => assert!(value < 1.0, "{name} has no p99"),
+        }
+    }
+}

@@ -143,13 +143,13 @@ fn repeated_invalid_and_expired_values_are_counted_as_without_exemplars() {
                 metrics::with_local_recorder(&recorder, || metrics::histogram!("wait_seconds"));
             wait.record_many(0.25, 3);
             wait.record_many(8.0, 0);
-            wait.record_many(f64::NAN, 2);
             let now = engine.refresh();
             let histogram = now.histogram("wait_seconds").unwrap();
             assert_eq!((histogram.count(), histogram.sum_exported()), (3, 0.75));
             assert_eq!(histogram.max(), Some(250_000_000));
             assert_eq!(exemplar_values(&now, "wait_seconds"), [250_000_000]);
-            assert_eq!(now.counter("tachometer_facade_refused_total"), Ok(2));
+            wait.record_many(f64::NAN, 2);
+            assert_eq!(engine.refresh().histogram("wait_seconds").unwrap().count(), 5);
 
             while engine.refresh().histogram("wait_seconds").is_ok() {
                 clock.advance(Duration::from_secs(1));

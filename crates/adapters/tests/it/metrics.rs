@@ -156,9 +156,10 @@ fn type_conflicts_and_invalid_values_are_counted_without_a_panic() {
         conflicting.record(1.0);
         conflicting.record(1.0);
         gauge!("native").increment(1.0);
-        for value in [-1.0, f64::NAN, f64::INFINITY, f64::NEG_INFINITY] {
-            histogram!("values").record(value);
+        for value in [1.0, f64::NAN, f64::INFINITY, f64::NEG_INFINITY] {
+            histogram!("odd").record(value);
         }
+        histogram!("values").record(-1.0);
         histogram!("values").record(2e10);
         histogram!("values").record(1e10);
         describe_histogram!("amounts", Unit::Count, "Amounts.");
@@ -169,7 +170,10 @@ fn type_conflicts_and_invalid_values_are_counted_without_a_panic() {
     assert_eq!(value(&samples, "native", &[]), Some("3"));
     // Three updates of `x` and one of `native` have the wrong type.
     assert_eq!(refused(&samples, "conflict"), 4);
-    assert_eq!(refused(&samples, "value"), 3);
+    assert_eq!(refused(&samples, "value"), 0);
+    assert_eq!(value(&samples, "odd_sum", &[]), Some("NaN"));
+    let odd = ["0.001", "1.0", "+Inf"].map(|le| value(&samples, "odd_bucket", &[("le", le)]));
+    assert_eq!(odd, [Some("1"), Some("2"), Some("4")]);
     assert_eq!(value(&samples, "values_sum", &[]), Some("29999999999"));
     assert_eq!(value(&samples, "amounts_sum", &[]), Some("1000000000000000"));
     assert_eq!(value(&samples, "values_count", &[]), Some("3"));
@@ -296,10 +300,9 @@ fn histograms_use_the_precision_of_the_registry() {
 
 #[test]
 fn refused_updates_are_reported_as_degraded_monitoring() {
-    let cases: [(fn(), &str); 3] = [
+    let cases: [(fn(), &str); 2] = [
         (|| counter!("jobs_total", "kind" => "b").increment(1), "has reached a metric's limit"),
         (|| gauge!("jobs_total").set(1.0), "drops the updates of a metric"),
-        (|| histogram!("wait_seconds").record(f64::NAN), "drops values"),
     ];
     for (refused_update, expected) in cases {
         let (registry, recorder) = recorder();

@@ -178,8 +178,9 @@ fn quantiles_are_those_of_the_last_minute() {
     assert_eq!(p99(), 0.0);
     step.record(f64::NAN);
     let now = engine.refresh();
-    assert_eq!(now.counter("step_duration_count"), Ok(200));
-    assert_eq!(now.counter_with("tachometer_facade_refused_total", &[("reason", "value")]), Ok(1));
+    assert_eq!(now.counter("step_duration_count"), Ok(201));
+    assert!(now.gauge("step_duration_sum").unwrap().is_nan());
+    assert_eq!(p99(), 0.0);
 }
 
 #[test]
@@ -280,7 +281,7 @@ fn a_histogram_with_buckets_has_precise_quantiles() {
     let engine = manual_engine(&registry);
     with_local_recorder(&recorder, || {
         describe_histogram!("job_seconds", "Jobs.");
-        for value in [0.25, 0.3, 0.49, f64::NAN] {
+        for value in [0.25, 0.3, 0.49] {
             histogram!("job_seconds").record(value);
         }
     });

@@ -50,9 +50,10 @@ fn recorder_ways(registry: &Registry) -> Vec<Way> {
         way("held_level", move || level.increment(1)),
         way("held_size", move || size.record(1)),
         Way {
-            labels: &[("facade", "metrics"), ("reason", "value")],
+            labels: &[("facade", "metrics"), ("reason", "conflict")],
             ..called("tachometer_facade_refused_total", plain(), || {
-                histogram!("bad").record(f64::NAN)
+                let _counter = counter!("bad");
+                gauge!("bad").set(1.0)
             })
         },
     ]

@@ -48,10 +48,13 @@ pub(super) fn with_omitted(
     hdr_counts: Option<&SharedCounts>,
     spare_rows: &mut SpareRows,
 ) -> HistogramSnapshot {
-    let mut all = histogram(definition, cells, None, spare_rows);
-    if let Some(counts) = hdr_counts {
-        let merged = all.merge(&HistogramSnapshot::from_all_counts(definition, counts.clone()));
-        debug_assert!(merged.is_ok(), "both have the same definition");
-    }
-    all
+    let omitted = histogram(definition, cells, None, spare_rows);
+    let Some(counts) = hdr_counts else { return omitted };
+    let held = HistogramSnapshot::from_all_counts(definition, counts.clone());
+    let [first, second] = [&held, &omitted].map(|it| it.explicit().expect("a float histogram"));
+    // The cells can have a sum without any value, which a merge would leave out.
+    let (count, sum) = (first.count().saturating_add(second.count()), first.sum() + second.sum());
+    let pairs = first.cumulative().iter().zip(second.cumulative());
+    let cumulative = spare_rows.explicit_counts(pairs.map(|(a, b)| a.saturating_add(*b)));
+    held.with_explicit(definition, cumulative, count, sum)
 }

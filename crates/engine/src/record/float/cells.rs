@@ -58,6 +58,13 @@ impl ExactBuckets {
         self.cells(place).traced_updates(&self.bounds, value, n, ids)
     }
 
+    /// Returns a value of the HDR buckets that is close to `value` and in the same exported bucket,
+    /// and what is left of `value` without it.
+    pub(super) fn split(&self, place: Place, value: f64) -> Option<(u64, f64)> {
+        let whole = self.cells(place).round_within_bucket(&self.bounds, value)?;
+        Some((whole, value - whole as f64 / self.scale))
+    }
+
     /// Returns the upper bounds, without `+Inf`.
     #[inline]
     pub(crate) fn bounds(&self) -> &[f64] {
@@ -230,7 +237,7 @@ impl BucketCells {
     }
 
     /// Like [`BucketCells::updates`], but also keeps `value` as an exemplar if
-    /// [possible](Self::to_exemplar_value).
+    /// [possible](Self::round_within_bucket).
     pub(crate) fn traced_updates(
         self,
         bounds: &Bounds,
@@ -238,7 +245,7 @@ impl BucketCells {
         n: u64,
         (trace_id, span_id): TraceIds,
     ) -> impl Iterator<Item = Update> {
-        let exemplar = self.to_exemplar_value(bounds, value).filter(|_| n > 0).map(|value| {
+        let exemplar = self.round_within_bucket(bounds, value).filter(|_| n > 0).map(|value| {
             let traced = TracedValue::new(value, trace_id, span_id);
             Update::Traced { slot: self.hdr_slot, traced }
         });
@@ -254,7 +261,7 @@ impl BucketCells {
 
     /// Like [`BucketCells::to_hdr_value`], but rounds in the other direction if the nearest whole
     /// number is beyond a bound. An exemplar is then exported with the bucket that counts it.
-    fn to_exemplar_value(self, bounds: &Bounds, value: f64) -> Option<u64> {
+    fn round_within_bucket(self, bounds: &Bounds, value: f64) -> Option<u64> {
         let nearest = self.to_hdr_value(value)?;
         let exact = value * self.scale;
         // Large floats are more than one apart.

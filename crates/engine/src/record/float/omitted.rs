@@ -7,11 +7,13 @@ use crate::registry::SlotGuard;
 use crate::registry::allocation::Place;
 use crate::registry::omitted::OmittedCells;
 use std::sync::Arc;
+use tachometer_kernel::record::{Access, Update};
 
 /// Counts the values of a [`Histogram`](crate::Histogram) series that are not a `u64` of its unit.
 #[derive(Clone, Debug)]
 pub struct OmittedValues {
     cells: Arc<OmittedCells>,
+    hdr_slot: u32,
     buckets: &'static ExactBuckets,
 }
 
@@ -20,11 +22,22 @@ impl OmittedValues {
     /// becomes a float histogram in snapshots. Returns `None` if that is not possible.
     pub fn of(registry: &Registry, guard: &SlotGuard) -> Option<OmittedValues> {
         let cells = registry.widen_histogram(guard)?;
-        Some(OmittedValues { cells, buckets: ExactBuckets::of(guard.definition()) })
+        let (hdr_slot, buckets) = (guard.slot() as u32, ExactBuckets::of(guard.definition()));
+        Some(OmittedValues { cells, hdr_slot, buckets })
     }
 
-    /// Records `value`, which is in the exported unit, `n` times.
+    /// Records `value`, which is in the exported unit, `n` times. The caller keeps the series
+    /// allocated.
+    ///
+    /// If a whole number is close enough to stand for the value, the HDR buckets get that, and the
+    /// cells only the difference. The quantiles then stay precise, and the sum exact.
     pub fn record(&self, value: f64, n: u64) {
-        update_at(Place::of(self.cells.0.slot as u32), Observation::new(self.buckets, value, n));
+        let (slot, hdr_slot) = (self.cells.0.slot as u32, self.hdr_slot);
+        let Some((whole, rest)) = self.buckets.split(Place { slot, hdr_slot }, value) else {
+            return update_at(Place::of(slot), Observation::new(self.buckets, value, n));
+        };
+        let access = Access::enter();
+        access.apply(Update::Record { slot: hdr_slot, value: whole, n });
+        access.apply(Update::AddFloat { slot, value: rest * n as f64 });
     }
 }
