@@ -277,6 +277,9 @@ impl<F: Fn(u32) -> Update> Change for F {
     fn purpose(&self) -> Purpose {
         match self(0) {
             Update::Gauge { change: GaugeChange::Set(bits), .. } => Purpose::Set(bits),
+            Update::Gauge { change: GaugeChange::Add(amount), .. } => {
+                Purpose::Add(amount.to_bits())
+            }
             _ => Purpose::Update,
         }
     }

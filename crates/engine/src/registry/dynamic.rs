@@ -16,6 +16,7 @@ mod encoding;
 mod format;
 mod insert;
 pub(crate) mod key;
+mod lost_changes;
 mod overflow;
 mod register;
 mod removals;
@@ -410,7 +411,9 @@ impl DynamicFamily {
     fn mark_use(&self, member: &Member, purpose: Purpose) {
         match purpose {
             Purpose::Handle | Purpose::OwningHandle => member.touch(),
-            Purpose::Update | Purpose::Set(_) if self.updates_touch() => member.touch(),
+            Purpose::Update | Purpose::Add(_) | Purpose::Set(_) if self.updates_touch() => {
+                member.touch()
+            }
             _ => member.visit(),
         }
     }

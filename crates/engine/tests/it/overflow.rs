@@ -115,6 +115,29 @@ fn gauges_and_totals_without_a_series_are_dropped_and_reported() {
 }
 
 #[test]
+fn gauges_get_their_series_again_after_a_flood_has_settled() {
+    let registry = Registry::new();
+    let engine = manual_engine(&registry);
+    let metric = registry.metric("open", "Help.").keys(["id"]).limit(1);
+    let open: FamilyOf<IntGauge, u32> = metric.family_of().unwrap();
+    open.at(0).inc();
+    (1..30_000).for_each(|id| open.at(id).add(2));
+    (1..30_000).chain(1..30_000).for_each(|id| open.at(id).dec());
+    for id in 1..20 {
+        open.remove(id - 1);
+        engine.refresh();
+        open.at(id).inc();
+        assert_eq!(lines(&engine), [format!(r#"open{{id="{id}"}} 1"#)]);
+    }
+
+    open.at(20).set(100);
+    open.remove(19);
+    engine.refresh();
+    open.at(20).inc();
+    assert_eq!(lines(&engine), [""; 0]);
+}
+
+#[test]
 fn a_gauge_whose_increment_was_dropped_gets_no_series_until_it_is_set() {
     let registry = Registry::new();
     let engine = manual_engine(&registry);

@@ -94,7 +94,7 @@ impl SeriesTable {
             if family.is_overflow(&guard) {
                 return change.apply_slowly(guard.place());
             }
-            if purpose != Purpose::Update {
+            if matches!(purpose, Purpose::Set(_)) {
                 // The gauge was set under the lock that a removal takes.
                 return;
             }

@@ -16,10 +16,6 @@ impl BloomFilter {
         BloomFilter((0..(limit / 4).max(128)).map(|_| AtomicU64::new(0)).collect())
     }
 
-    pub(super) fn clear(&self) {
-        self.0.iter().for_each(|word| word.store(0, Ordering::Relaxed));
-    }
-
     /// Returns the word that holds the bit for `hash`, and the mask of that bit.
     fn bit(&self, hash: u64) -> (&AtomicU64, u64) {
         (&self.0[(hash / 64) as usize % self.0.len()], 1 << (hash % 64))

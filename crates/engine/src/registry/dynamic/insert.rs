@@ -27,6 +27,8 @@ use tachometer_model::layout::Labels;
 pub(crate) enum Purpose {
     /// The caller makes one update.
     Update,
+    /// The caller adds the float with these bits to a gauge.
+    Add(u64),
     /// The member is a gauge that is set to these bits. That happens before a snapshot can list it.
     Set(u64),
     /// The caller makes a counter follow a total.

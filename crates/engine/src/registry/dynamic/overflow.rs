@@ -13,13 +13,14 @@
 //! A label value that overflows at first can get a series of its own later. An up-down counter can
 //! then have an increment in an overflow series, and the matching decrement in the new series.
 //! [`DynamicFamily::balance`] moves such increments to the label value's own series during each
-//! snapshot. A gauge's refused increment is gone, so its label values
-//! [get a series](DynamicFamily::has_lost_changes) only when the gauge is set.
+//! snapshot. A gauge's refused changes are gone, so its label values
+//! [get a series](DynamicFamily::has_lost_changes) only once those cancel out, or the gauge is set.
 
 use super::bloom_filter::BloomFilter;
 use super::format::{Format, with_texts};
 use super::insert::{Purpose, new_series};
 use super::key::{Field, Packed, is_key, key_of};
+use super::lost_changes::LostChanges;
 use super::{DynamicFamily, MemberState, hash_of};
 use crate::Kind;
 use crate::limits::{MAX_LABEL_VALUE_BYTES, MAX_LABELS, MAX_OVERFLOW_SERIES};
@@ -46,9 +47,10 @@ pub(super) struct Overflowed {
     /// The number of entries in `series`. It is stored with `Release` after each insertion, so that
     /// [`DynamicFamily::find_overflow`] finds the entry that made the table full.
     len: AtomicUsize,
-    /// For up-down counters and gauges, the hashes of the label values that have had no series to
-    /// be raised or lowered in.
+    /// For up-down counters, the hashes of the label values that have overflowed.
     hashes: Option<BloomFilter>,
+    /// For gauges.
+    lost_changes: Option<LostChanges>,
 }
 
 #[derive(Debug)]
@@ -94,22 +96,12 @@ impl DynamicFamily {
     /// Whether an update for `purpose` is refused although there may be room, because it changes a
     /// gauge whose earlier changes were refused. The gauge would be wrong by their sum.
     pub(super) fn has_lost_changes(&self, hash: u64, purpose: Purpose) -> bool {
-        self.definition.kind == Kind::Gauge
-            && purpose == Purpose::Update
-            && self.overflowed_hashes().is_some_and(|hashes| hashes.contains(hash))
+        matches!(purpose, Purpose::Add(_))
+            && self.lost_changes().is_some_and(|changes| !changes.is_settled(hash))
     }
 
-    /// Lets all gauges start from zero again, because the family was cleared.
-    pub(super) fn forget_lost_changes(&self) {
-        if self.definition.kind == Kind::Gauge
-            && let Some(hashes) = self.overflowed_hashes()
-        {
-            hashes.clear();
-        }
-    }
-
-    fn overflowed_hashes(&self) -> Option<&BloomFilter> {
-        self.overflowed.get()?.hashes.as_ref()
+    pub(super) fn lost_changes(&self) -> Option<&LostChanges> {
+        self.overflowed.get()?.lost_changes.as_ref()
     }
 
     /// Returns `values` with an empty text in place of each label that is not kept. Returns `None`
@@ -254,9 +246,13 @@ impl DynamicFamily {
                 let entry = families.get(self.constant_labels()).expect("it has not ended");
                 tables.overflowed_families.push(Arc::downgrade(&entry.family));
             }
-            let has_hashes = needs_balancing || self.definition.kind == Kind::Gauge;
-            let hashes = has_hashes.then(|| BloomFilter::for_limit(self.limit()));
-            Box::new(Overflowed { series: Table::new(), len: AtomicUsize::new(0), hashes })
+            let is_gauge = self.definition.kind == Kind::Gauge;
+            Box::new(Overflowed {
+                series: Table::new(),
+                len: AtomicUsize::new(0),
+                hashes: needs_balancing.then(|| BloomFilter::for_limit(self.limit())),
+                lost_changes: is_gauge.then(|| LostChanges::for_limit(self.limit())),
+            })
         })
     }
 
@@ -272,10 +268,12 @@ impl DynamicFamily {
             self.has_refused.store(true, Ordering::Relaxed);
             self.scope.request_sweep();
         }
-        if (purpose == Purpose::Update || !self.refuses(purpose))
-            && let Some(hashes) = self.overflowed_hashes()
-        {
-            hashes.insert(hash);
+        let Some(Overflowed { hashes, lost_changes, .. }) = self.overflowed.get() else { return };
+        match (hashes, lost_changes, purpose) {
+            (Some(hashes), _, _) => hashes.insert(hash),
+            (_, Some(changes), Purpose::Add(bits)) => changes.add(hash, f64::from_bits(bits)),
+            (_, Some(changes), Purpose::Set(bits)) => changes.set(hash, f64::from_bits(bits)),
+            _ => {}
         }
     }
 
@@ -375,6 +373,7 @@ impl DynamicFamily {
             return;
         };
         let members = self.lock();
+        let all = overflowed.series.to_vec();
         for entry in members.states.iter().filter(|entry| entry.was_added_after_overflow) {
             let slot = entry.guard.slot();
             if value_of(cutter, slot) >= 0
@@ -382,7 +381,7 @@ impl DynamicFamily {
             {
                 continue;
             }
-            let overflow = self.overflow_slot_of(&overflowed.series.to_vec(), entry);
+            let overflow = self.overflow_slot_of(&all, entry);
             let deficit = value_of(cutter, slot).saturating_neg().min(value_of(cutter, overflow));
             if deficit > 0 {
                 cutter.transfer(overflow, slot, deficit as u64);

@@ -177,7 +177,7 @@ impl DynamicFamily {
         let mut members = self.lock();
         self.is_full.store(false, Ordering::Relaxed);
         self.count_removal(ALL_MEMBERS);
-        self.forget_lost_changes();
+        self.lost_changes().inspect(|changes| changes.clear());
         let states = std::mem::take(&mut members.states);
         members.by_label = None;
         for entry in &states {
