@@ -57,4 +57,4 @@ pub use crate::declaration::{
     Target, Threshold, WINDOW, scan,
 };
 #[doc(hidden)]
-pub use crate::record::bundle::{BundleField, Field, Fields, field};
+pub use crate::record::bundle::{AnyField, BundleField, Field, Fields, field};

@@ -16,6 +16,7 @@ use crate::{
 };
 use std::any::Any;
 use std::cell::LazyCell;
+use tachometer_model::layout::next_id;
 
 /// Removes a [`bundle!`](crate::bundle) from its registry.
 ///
@@ -114,9 +115,24 @@ impl<M: Metric, L: EnumLabels> BundleField for EnumFamily<M, L> {
     }
 }
 
+/// A [`BundleField`] whose type is erased.
+#[doc(hidden)]
+pub trait AnyField: Any {
+    /// See [`BundleField::unregister_field`].
+    fn unregister_any(&self);
+}
+
+impl<F: BundleField + 'static> AnyField for F {
+    fn unregister_any(&self) {
+        self.unregister_field();
+    }
+}
+
 /// Registers a metric as the field type `F`, and returns the boxed handle.
 #[doc(hidden)]
-pub fn field<F: BundleField + 'static>(metric: MetricBuilder<'_>) -> Result<Box<dyn Any>, Error> {
+pub fn field<F: BundleField + 'static>(
+    metric: MetricBuilder<'_>,
+) -> Result<Box<dyn AnyField>, Error> {
     Ok(Box::new(F::from_builder(metric)?))
 }
 
@@ -131,17 +147,17 @@ pub struct Field {
     /// Applies the settings of the declaration.
     pub configure: for<'a> fn(MetricBuilder<'a>) -> MetricBuilder<'a>,
     /// The function [`field`], instantiated for this field's type.
-    pub register: fn(MetricBuilder<'_>) -> Result<Box<dyn Any>, Error>,
+    pub register: fn(MetricBuilder<'_>) -> Result<Box<dyn AnyField>, Error>,
 }
 
-/// The registered fields of a bundle, in declaration order. Their types are erased so that all
+/// The names and handles of a bundle's fields, in declaration order. Their types are erased so that all
 /// bundles share one registration loop.
 #[doc(hidden)]
-#[derive(Debug)]
-pub struct Fields(std::vec::IntoIter<Box<dyn Any>>);
+#[allow(missing_debug_implementations)]
+pub struct Fields(std::vec::IntoIter<(String, Box<dyn AnyField>)>);
 
 impl Fields {
-    /// Registers the `fields` of a bundle under `prefix`.
+    /// Registers the `fields` of a bundle under `prefix`, or none of them.
     ///
     /// `declaration` builds the bundle's declaration, with its panels and alerts. It costs about
     /// as much as the registration, so it is called only if the registry does not have the
@@ -158,7 +174,7 @@ impl Fields {
     ) -> Result<Fields, Error> {
         let registry = &with_new_owner(registry);
         let bundle = LazyCell::new(|| declaration(prefix));
-        let mut handles = Vec::with_capacity(fields.len());
+        let (mut handles, first_id) = (Vec::with_capacity(fields.len()), next_id());
         for (index, field) in fields.iter().enumerate() {
             // A name in the style of a recording rule, `level:metric:operation`, does not start
             // with the prefix. The declaration puts the prefix in the right place.
@@ -168,7 +184,16 @@ impl Fields {
                 [prefix, field.name].concat()
             };
             let metric = (field.configure)(registry.metric(full_name, field.comment.trim()));
-            handles.push((field.register)(adjust(metric))?);
+            let metric = adjust(metric);
+            let name = metric.name.clone();
+            match (field.register)(metric) {
+                Ok(handle) => handles.push((name, handle)),
+                Err(error) => {
+                    handles.retain(|(name, _)| !registry.had_series_before(name, first_id));
+                    handles.iter().for_each(|(_, handle)| handle.unregister_any());
+                    return Err(error);
+                }
+            }
         }
         declare_once(registry, (declaration as usize, prefix), || Bundle::clone(&bundle));
         Ok(Fields(handles.into_iter()))
@@ -182,7 +207,7 @@ impl Fields {
     #[allow(improper_ctypes_definitions, reason = "called by Rust only")]
     #[inline(never)]
     pub extern "C" fn take<F: 'static>(&mut self) -> F {
-        match self.0.next().map(|field| field.downcast()) {
+        match self.0.next().map(|(_, field)| (field as Box<dyn Any>).downcast()) {
             Some(Ok(field)) => *field,
             _ => unreachable!("each field was registered as its type"),
         }
@@ -282,8 +307,7 @@ macro_rules! bundle {
             ///
             /// # Errors
             /// Returns an error if a metric is already registered with a different definition, or
-            /// if there are too many series. The metrics before that one stay registered, and a
-            /// later call reuses them.
+            /// if there are too many series. The series that the call has created then end.
             #[inline]
             pub fn register(registry: &$crate::Registry) -> ::core::result::Result<Self, $crate::Error> {
                 Self::register_as(registry, Self::PREFIX, |metric| metric)

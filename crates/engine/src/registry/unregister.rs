@@ -130,6 +130,23 @@ impl Registry {
         });
     }
 
+    /// Whether this scope has a series or a family of the metric `name` that is older than the
+    /// [ID](tachometer_model::layout::next_id) `id`. This visits all series of the metric.
+    pub(crate) fn had_series_before(&self, name: &str, id: u64) -> bool {
+        let is_older = |registration: &Arc<Registration>| {
+            registration.serial_number() < id
+                && !registration.has(Flag::Ended)
+                && registration.labels().any(|labels| labels.includes((&self.scope).into()))
+        };
+        self.inner.with_tables(|tables| {
+            tables.families.get(name).is_some_and(|metric| {
+                let series = metric.series.iter().chain(metric.waiting.iter());
+                let families = metric.dynamic_families.iter().map(|it| it.family.registration());
+                series.map(|series| &series.registration).chain(families).any(is_older)
+            })
+        })
+    }
+
     /// Unregisters the series `name` that has exactly `labels` and the labels of this scope. This
     /// removes series that have no handle, such as a [callback
     /// gauge](crate::MetricBuilder::gauge_from) or an info metric.

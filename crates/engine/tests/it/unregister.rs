@@ -467,3 +467,35 @@ fn a_replacement_keeps_what_an_adapter_registered_only_once() {
     new.unregister();
     assert_eq!(registered_names(&registry), [""; 0]);
 }
+
+#[test]
+fn a_bundle_that_is_refused_leaves_only_the_series_that_existed_before() {
+    tachometer::bundle! {
+        struct Store("store_") {
+            /// Reads.
+            reads: tachometer::Counter = "reads_total";
+            /// Writes.
+            writes: tachometer::Counter = "writes_total";
+            /// Bytes by table.
+            bytes: tachometer::FamilyOf<tachometer::Counter, String> = "bytes_total", keys(["table"]);
+            /// Files.
+            files: tachometer::Gauge = "files";
+        }
+    }
+    let registry = Registry::new();
+    let shard = |id| registry.scope([("shard", id)]).unwrap();
+    registry.counter("store_files", "Taken.").unwrap();
+    shard("1").counter("store_reads_total", "Reads.").unwrap();
+    shard("2").counter("store_writes_total", "Writes.").unwrap();
+    assert!(Store::register(&shard("1")).is_err());
+    registry.gauge("store_bytes_total", "The name is free again.").unwrap();
+    let now = test_support::manual_engine(&registry).refresh();
+    let series = now.series().map(|it| (it.definition.name.as_str(), it.label("shard")));
+    let expected = [
+        ("store_bytes_total", None),
+        ("store_files", None),
+        ("store_reads_total", Some("1")),
+        ("store_writes_total", Some("2")),
+    ];
+    assert_eq!(Vec::from_iter(series), expected);
+}
