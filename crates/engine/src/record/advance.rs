@@ -19,6 +19,7 @@
 
 use super::read::current_total;
 use crate::logging::warn_once;
+use crate::registry::pruning::Pruning;
 use crate::registry::{Registration, SlotGuard};
 use crate::time::timer_clock::TimerInstant;
 use std::collections::BTreeMap;
@@ -45,8 +46,7 @@ const MAX_WITNESSES: usize = 1_024;
 #[derive(Debug)]
 struct Sources {
     by_slot: BTreeMap<u32, Source>,
-    /// At this size, the sources of counters that no longer exist are removed.
-    prune_at_len: usize,
+    pruning: Pruning<0>,
 }
 
 /// What is known about the source of one counter.
@@ -169,16 +169,13 @@ fn warn_of_overflow(guard: &SlotGuard) {
 
 impl Sources {
     const fn new() -> Sources {
-        Sources { by_slot: BTreeMap::new(), prune_at_len: 0 }
+        Sources { by_slot: BTreeMap::new(), pruning: Pruning::new() }
     }
 
     /// Returns the source of the counter in `slot`, and creates it if necessary.
     #[cold]
     fn of(&mut self, slot: u32, guard: Option<&SlotGuard>) -> &mut Source {
-        if self.by_slot.len() >= self.prune_at_len {
-            self.by_slot.retain(|_, source| source.is_current());
-            self.prune_at_len = 2 * self.by_slot.len() + 1;
-        }
+        self.pruning.run_if_due(&mut self.by_slot, |all| all.retain(|_, it| it.is_current()));
         HAS_SOURCE.fetch_or(bit_of(slot), Ordering::Relaxed);
         let create = || {
             let owner = guard.and_then(|guard| guard.owner_of(slot as usize)).map(Arc::downgrade);

@@ -43,7 +43,7 @@ mod list;
 mod notes;
 pub(crate) mod omitted;
 mod owners;
-mod pruning;
+pub(crate) mod pruning;
 pub(crate) mod registration;
 mod rejected;
 pub(crate) mod resume;

@@ -5,12 +5,16 @@ use std::collections::BTreeMap;
 /// Prunes a map of more than `MIN` entries whenever it has doubled, which takes constant time for
 /// each insertion on average.
 #[derive(Debug, Default)]
-pub(super) struct Pruning<const MIN: usize> {
+pub(crate) struct Pruning<const MIN: usize> {
     len_after_pruning: usize,
 }
 
 impl<const MIN: usize> Pruning<MIN> {
-    pub(super) fn run_if_due<K, V>(
+    pub(crate) const fn new() -> Self {
+        Pruning { len_after_pruning: 0 }
+    }
+
+    pub(crate) fn run_if_due<K, V>(
         &mut self,
         map: &mut BTreeMap<K, V>,
         prune: impl FnOnce(&mut BTreeMap<K, V>),
