@@ -141,12 +141,12 @@ impl Export {
         let name =
             registered.names.first().map_or("a collector without descriptors", String::as_str);
         let name = decoration.prefixed_name(name);
-        let collector = registered.collector.clone();
+        let reader = registered.reader.clone();
         let decoration = decoration.clone();
         let panicked = Warning::new(&name, PANIC_ADVICE);
         let has_timestamps = Warning::new(&name, TIMESTAMP_ADVICE);
         let callback = add_publishing_collector(target, &name, move || {
-            let families = catch_unwind(AssertUnwindSafe(|| collector.collect()));
+            let families = catch_unwind(AssertUnwindSafe(|| reader.read_for_snapshot()));
             let families = families.unwrap_or_else(|panic| {
                 panicked.log_once();
                 // Propagate the panic so that the engine counts it and leaves the series out.

@@ -21,6 +21,7 @@ pub mod process_collector;
 pub mod proto;
 #[cfg(feature = "push")]
 mod push;
+mod reader;
 mod registry;
 mod scalar;
 #[doc(hidden)]

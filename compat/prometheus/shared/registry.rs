@@ -5,6 +5,7 @@
 
 use super::bridge::{Decoration, Export};
 use super::metric::Native;
+use super::reader::Reader;
 use crate::core::{Collector, Desc};
 use crate::proto::{self, LabelPair, MetricFamily};
 use crate::{Error, Result};
@@ -72,7 +73,7 @@ pub(super) struct Target {
 
 /// A collector in a registry.
 pub(super) struct RegisteredCollector {
-    pub(super) collector: Arc<dyn Collector>,
+    pub(super) reader: Arc<Reader>,
     /// The metric in the engine's storage, if the collector is one of this crate's metrics or
     /// vectors. `None` for any other (custom) collector.
     pub(super) native: Option<Native>,
@@ -168,7 +169,7 @@ impl Registry {
         };
         let names = descs.iter().map(|desc| desc.fq_name.clone()).collect();
         let registered = RegisteredCollector {
-            collector: collector.clone(),
+            reader: Arc::new(Reader::new(collector.clone())),
             native,
             names,
             exports: Vec::new(),
@@ -208,7 +209,7 @@ impl Registry {
     /// including collectors that are registered later.
     ///
     /// An engine calls custom collectors before each snapshot. Use this method for a collector that
-    /// only [`gather`](Registry::gather) may call, for example because reading it resets a value.
+    /// only [`gather`](Registry::gather) may call, for example because reading it is expensive.
     /// `name` does not include the registry's prefix. The original crate does not have this method.
     pub fn exclude_from_snapshots(&self, name: &str) {
         let mut tables = self.lock_tables();
@@ -245,11 +246,11 @@ impl Registry {
     pub fn gather(&self) -> Vec<MetricFamily> {
         let tables = self.lock_tables();
         let custom = tables.collectors.values().filter(|entry| entry.native.is_none());
-        let custom: Vec<_> = custom.map(|entry| entry.collector.clone()).collect();
+        let custom: Vec<_> = custom.map(|entry| entry.reader.clone()).collect();
         // Unlock first, because a collector may use the registry.
         drop(tables);
         let mut collected: Vec<_> =
-            custom.iter().flat_map(|collector| collector.collect()).collect();
+            custom.iter().flat_map(|reader| reader.read_for_gather()).collect();
 
         // List the series on both sides of the cut; see `Totals::series_at_cut`.
         let list = |native: &Native| (Arc::as_ptr(&native.desc), native.metric.series());

@@ -384,3 +384,31 @@ fn an_integer_counter_and_a_float_counter_can_share_a_name() {
         }
     }
 }
+
+#[test]
+fn snapshots_take_nothing_from_gather_and_still_follow_other_collectors() {
+    static LARGEST: AtomicU64 = AtomicU64::new(0);
+    static DEPTH: AtomicU64 = AtomicU64::new(1);
+    let (registry, engine) = included_registry();
+    let register = |name, read: fn() -> u64| {
+        let gauge = PullingGauge::new(name, "Help.", Box::new(move || read() as f64));
+        registry.register(Box::new(gauge.unwrap())).unwrap();
+    };
+    register("largest", || LARGEST.swap(0, Ordering::Relaxed));
+    register("depth", || DEPTH.load(Ordering::Relaxed));
+    let gathered = || {
+        let text = TextEncoder::new().encode_to_string(&registry.gather()).unwrap();
+        text.lines().last().unwrap().to_owned()
+    };
+    assert_eq!(gathered(), "largest 0");
+    for value in [900, 40, 0, 7] {
+        engine.refresh();
+        LARGEST.fetch_max(value, Ordering::Relaxed);
+        DEPTH.store(value, Ordering::Relaxed);
+        for _ in 0..3 {
+            assert_eq!(engine.refresh().gauge("depth"), Ok(value as f64));
+        }
+        assert_eq!(gathered(), format!("largest {value}"));
+        assert_eq!(engine.refresh().gauge("largest"), Ok(value as f64));
+    }
+}
