@@ -1,6 +1,7 @@
 //! Reads a registry's tables in chunks, so that a registration waits for at most one chunk.
 
 use super::list::List;
+use super::series_labels::Labelled as _;
 use super::sorted_list::Keyed as _;
 use super::{RegistryInner, Series, Tables};
 use crate::Definition;
@@ -56,6 +57,11 @@ impl Cursor {
             _ => return Progress::Removed,
         };
 
+        // Load the labels first, so that their cache misses overlap. Those of a visit cannot, because
+        // it changes reference counts.
+        for series in family.series.groups_from(self.next_key).flatten().take(CHUNK_LEN) {
+            std::hint::black_box(series.labels().own.is_empty());
+        }
         let mut visited = 0;
         for group in family.series.groups_from(self.next_key) {
             // The cursor stores only a key, so all series with the same key must be in one chunk.

@@ -39,19 +39,20 @@ impl<T> Default for SortedList<T> {
 }
 
 impl<T: Keyed> Block<T> {
-    /// The positions of the items that have `key`.
-    fn range_of(&self, key: usize) -> Range<usize> {
-        // Scan linearly: a block is rarely in the CPU's cache, and the cache misses of a scan
-        // overlap, unlike those of a binary search.
-        let start = self.items.iter().take_while(|item| item.key() < key).count();
+    /// The positions of the items that have `key`. The search begins at the position `near`.
+    fn range_of(&self, key: usize, near: usize) -> Range<usize> {
+        let (before, after) = self.items.split_at(near);
+        let start = near - before.iter().rev().take_while(|item| item.key() >= key).count()
+            + after.iter().take_while(|item| item.key() < key).count();
         start..start + self.items[start..].iter().take_while(|item| item.key() == key).count()
     }
 
     /// Moves roughly the upper half of the items to a new block, keeping equal keys together.
     /// Returns `None` if that would leave this block empty.
     fn split(&mut self) -> Option<Block<T>> {
-        let start = self.items[self.items.len() / 2].key();
-        let position = Some(self.range_of(start).start).filter(|position| *position > 0)?;
+        let middle = self.items.len() / 2;
+        let start = self.items[middle].key();
+        let position = Some(self.range_of(start, middle).start).filter(|position| *position > 0)?;
         let items = self.items.split_off(position);
         self.items.shrink_to_fit();
         Some(Block { start, items })
@@ -72,16 +73,27 @@ impl<T: Keyed> SortedList<T> {
         self.blocks.get(1..).map_or(0, |rest| rest.partition_point(|block| block.start <= key))
     }
 
+    /// Returns the index of the block that `key` belongs to, and the positions of its items there.
+    fn find(&self, key: usize) -> Option<(usize, Range<usize>)> {
+        let index = self.block_of(key);
+        let block = self.blocks.get(index)?;
+        // A block is rarely in the CPU's cache. Keys are spread evenly, so guess the position.
+        let share = match self.blocks.get(index + 1) {
+            Some(next) if index > 0 => {
+                (key - block.start) as f32 / (next.start - block.start) as f32
+            }
+            _ => 0.5,
+        };
+        Some((index, block.range_of(key, (share * block.items.len() as f32) as usize)))
+    }
+
     /// The items that have `key`.
     pub(super) fn with_key(&self, key: usize) -> &[T] {
-        self.blocks.get(self.block_of(key)).map_or(&[], |block| &block.items[block.range_of(key)])
+        self.find(key).map_or(&[], |(index, range)| &self.blocks[index].items[range])
     }
 
     pub(super) fn with_key_mut(&mut self, key: usize) -> &mut [T] {
-        let index = self.block_of(key);
-        let Some(block) = self.blocks.get_mut(index) else { return &mut [] };
-        let range = block.range_of(key);
-        &mut block.items[range]
+        self.find(key).map_or(&mut [], |(index, range)| &mut self.blocks[index].items[range])
     }
 
     /// Adds `item` after any existing items with the same key.
@@ -89,12 +101,12 @@ impl<T: Keyed> SortedList<T> {
         if self.blocks.is_empty() {
             self.blocks = vec![Block { start: 0, items: Vec::new() }];
         }
-        let index = self.block_of(item.key());
+        let (index, range) = self.find(item.key()).expect("there is a block");
         let block = &mut self.blocks[index];
         if block.items.len() == block.items.capacity() {
             block.items.reserve_exact(block.items.len().clamp(1, GROWTH_STEP));
         }
-        block.items.insert(block.range_of(item.key()).end, item);
+        block.items.insert(range.end, item);
         self.len += 1;
         if block.items.len() >= MAX_ITEMS
             && let Some(upper) = block.split()
@@ -105,9 +117,9 @@ impl<T: Keyed> SortedList<T> {
 
     /// Removes the first item that has `key` and for which `is_match` returns `true`.
     pub(super) fn remove(&mut self, key: usize, is_match: impl Fn(&T) -> bool) -> Option<T> {
-        let index = self.block_of(key);
-        let block = self.blocks.get_mut(index)?;
-        let position = block.range_of(key).find(|position| is_match(&block.items[*position]))?;
+        let (index, mut range) = self.find(key)?;
+        let block = &mut self.blocks[index];
+        let position = range.find(|position| is_match(&block.items[*position]))?;
         let item = block.items.remove(position);
         if block.items.is_empty() {
             self.blocks.remove(index);

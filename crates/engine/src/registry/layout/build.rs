@@ -180,47 +180,69 @@ fn with_all_labels(
     constants: &mut ConstantLabels<'_>,
 ) -> Vec<SeriesLayout> {
     // Sort by registration ID first, for speed. The labels are then read roughly in the order in
-    // which they were allocated, and that order is often close to the final order.
+    // which they were allocated.
     scoped_series.sort_unstable_by_key(|(_, entry)| entry.registration_id);
-    let sorted_with = |labels_of: &mut dyn FnMut(Option<&Labels>, &Labels) -> Labels| {
-        let relabel = |(scope, entry): &ScopedSeries| SeriesLayout {
-            labels: labels_of(scope.as_ref(), &entry.labels),
-            source: entry.source.clone(),
-            ..*entry
-        };
-        sorted_by_labels(scoped_series.iter().map(relabel).collect())
-    };
-    let series = sorted_with(&mut |scope, own| constants.extend_in(scope, own));
+    let mut labels = Vec::from_iter(
+        scoped_series
+            .iter()
+            .map(|(scope, entry)| constants.extend_in(scope.as_ref(), &entry.labels)),
+    );
+    let mut order = order_of(&labels);
     let label_sets =
         scoped_series.iter().flat_map(|(scope, entry)| scope.iter().chain([&entry.labels]));
-    let has_duplicates = || series.windows(2).any(|pair| pair[0].labels == pair[1].labels);
-    if !(constants.can_collide(label_sets) && has_duplicates()) {
-        return series;
+    if constants.can_collide(label_sets)
+        && order.windows(2).any(|it| labels[it[0]] == labels[it[1]])
+    {
+        // Adding the constant labels has made two series equal, so one of the two must go without
+        // them. `ConstantLabels::add` chooses that series by the order of its input. To make the
+        // choice deterministic, give it the series in the order of their other labels.
+        let plain = Vec::from_iter(scoped_series.iter().map(|(scope, entry)| {
+            SeriesLabels { scope: scope.as_ref(), own: &entry.labels }.to_labels()
+        }));
+        let plain_order = order_of(&plain);
+        let extended = constants.add(plain_order.iter().map(|index| &plain[*index]));
+        for (index, extended) in plain_order.into_iter().zip(extended) {
+            labels[index] = extended;
+        }
+        order = order_of(&labels);
     }
 
-    // Adding the constant labels has made two series equal, so one of the two must go without them.
-    // `ConstantLabels::add` chooses that series by the order of its input. To make the choice
-    // deterministic, first sort the series by their labels without the constant labels.
-    let mut series = sorted_with(&mut |scope, own| SeriesLabels { scope, own }.to_labels());
-    let labels = constants.add(series.iter().map(|entry| &entry.labels));
-    for (entry, labels) in series.iter_mut().zip(labels) {
-        entry.labels = labels;
+    // The series stay in their allocation, because a copy would add to the process's peak memory.
+    let relabel = |((_, entry), labels): (ScopedSeries, Labels)| SeriesLayout { labels, ..entry };
+    let mut series = Vec::from_iter(scoped_series.into_iter().zip(labels).map(relabel));
+    for start in 0..series.len() {
+        let mut target = start;
+        loop {
+            let source = std::mem::replace(&mut order[target], target);
+            if source == start || source == target {
+                break;
+            }
+            series.swap(target, source);
+            target = source;
+        }
     }
-    sorted_by_labels(series)
+    series
 }
 
-/// Sorts series by their labels.
-fn sorted_by_labels(series: Vec<SeriesLayout>) -> Vec<SeriesLayout> {
-    let (mut bytes, mut keys) = (Vec::new(), Vec::with_capacity(series.len()));
-    for (index, entry) in series.iter().enumerate() {
-        let start = bytes.len();
-        push_sort_key(&entry.labels, &mut bytes);
-        keys.push((start..bytes.len(), index));
+/// Returns the indices of `sets`, in ascending order of their labels.
+fn order_of(sets: &[Labels]) -> Vec<usize> {
+    let (mut bytes, mut ends) = (Vec::new(), vec![0]);
+    for labels in sets {
+        push_sort_key(labels, &mut bytes);
+        ends.push(bytes.len());
     }
-    // Use the stable sort, which is fast on the long sorted runs in which series often arrive.
-    keys.sort_by_key(|(key, _)| &bytes[key.clone()]);
-    let mut series: Vec<_> = series.into_iter().map(Some).collect();
-    keys.iter().map(|(_, index)| series[*index].take().expect("each index occurs once")).collect()
+    let key = |index: usize| &bytes[ends[index]..ends[index + 1]];
+    let common_len = (0..sets.len()).fold(usize::MAX, |len, index| {
+        key(0).iter().zip(key(index)).take(len).take_while(|(a, b)| a == b).count()
+    });
+    // The first bytes that differ decide most comparisons, which then follow no pointer.
+    let mut order = Vec::from_iter((0..sets.len()).map(|index| {
+        let mut head = [0; 8];
+        head.iter_mut().zip(&key(index)[common_len..]).for_each(|(to, from)| *to = *from);
+        (u64::from_be_bytes(head), index)
+    }));
+    order.sort_unstable_by(|a, b| a.0.cmp(&b.0).then_with(|| key(a.1).cmp(key(b.1))));
+    order.iter().map(|(_, index)| *index).collect()
 }
 
 /// Appends a sort key for `labels` to `key`. Such keys have the same order as their labels, but are
