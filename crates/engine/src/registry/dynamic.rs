@@ -430,7 +430,7 @@ impl DynamicFamily {
         }
         let _setup = locks::setup();
         let mut members = self.lock();
-        for position in members.positions_with(label, value) {
+        for position in self.positions_with(&mut members, label, value) {
             members.states[position].is_forgotten = true;
             // Clear `is_touched`, so that a sweep can tell if it is used after this call.
             let mut was_touched = false;

@@ -1,9 +1,11 @@
 //! Finds the members of a family that have one label value, for
 //! [`forget`](super::DynamicFamily::forget), without visiting the others.
 //!
-//! A label is indexed from the first search for it in a large family, so other families pay nothing.
+//! A family's only label is its key. Any other is indexed from the first search for it in a large
+//! family, so other families pay nothing.
 
-use super::{Member, MemberList, MemberState};
+use super::key::is_key;
+use super::{DynamicFamily, Member, MemberList, MemberState, hash_of};
 use foldhash::fast::RandomState;
 use std::collections::BTreeMap;
 use std::hash::BuildHasher as _;
@@ -45,9 +47,26 @@ impl MemberState {
     }
 }
 
+impl DynamicFamily {
+    /// Returns the positions of the members whose `label`, which is one of the family's, has `value`.
+    pub(super) fn positions_with(
+        &self,
+        members: &mut MemberList,
+        label: &str,
+        value: &str,
+    ) -> Vec<usize> {
+        if self.config.label_names.len() > 1 || self.has_digests() {
+            return members.search(label, value);
+        }
+        let key = Vec::from_iter(self.encoding(0).parse(value));
+        let member = self.table.find(hash_of(&key), |member| is_key(&member.key, &key));
+        let position = member.map(|member| member.position.get());
+        Vec::from_iter(position.filter(|position| members.states[*position].label(label) == value))
+    }
+}
+
 impl MemberList {
-    /// Returns the positions of the members whose `label` has `value`.
-    pub(super) fn positions_with(&mut self, label: &str, value: &str) -> Vec<usize> {
+    fn search(&mut self, label: &str, value: &str) -> Vec<usize> {
         let is_match = |position: &usize| self.states[*position].label(label) == value;
         if self.states.len() <= MAX_UNINDEXED_MEMBERS {
             return (0..self.states.len()).filter(is_match).collect();
