@@ -140,9 +140,8 @@ impl Registry {
         };
         self.inner.with_tables(|tables| {
             tables.families.get(name).is_some_and(|metric| {
-                let series = metric.series.iter().chain(metric.waiting.iter());
                 let families = metric.dynamic_families.iter().map(|it| it.family.registration());
-                series.map(|series| &series.registration).chain(families).any(is_older)
+                metric.all_series().map(|series| &series.registration).chain(families).any(is_older)
             })
         })
     }

@@ -60,8 +60,7 @@ impl DynamicFamily {
         }
         let key = Vec::from_iter(self.encoding(0).parse(value));
         let member = self.table.find(hash_of(&key), |member| is_key(&member.key, &key));
-        let position = member.map(|member| member.position.get());
-        Vec::from_iter(position.filter(|position| members.states[*position].label(label) == value))
+        Vec::from_iter(member.map(|member| member.position.get()))
     }
 }
 
