@@ -103,10 +103,6 @@ pub(crate) struct DynamicFamily {
     has_logged_label_count: AtomicBool,
     /// Whether two keys with the same text were logged.
     has_logged_shared_text: AtomicBool,
-    /// Whether it was logged that a series cannot expire, because another family has it too.
-    has_logged_shared_series: AtomicBool,
-    /// Whether it was logged that a timer has outlasted the record of `removals`.
-    has_logged_forgotten_removals: AtomicBool,
     members: Mutex<MemberList>,
     /// The plain [`overflow`] series. It receives all updates if the family was rejected. In a
     /// family of gauges, it receives the refused updates and is never exported.
@@ -252,6 +248,9 @@ struct MemberState {
     has_timers: bool,
     /// The series was registered outside the family.
     is_adopted: bool,
+    /// The series was a member of another family first. It then only leaves this family when it is
+    /// idle, whatever else holds it, and the other family decides when it ends.
+    is_guest: bool,
     /// The series was added after the family had overflowed, so the overflow series may have some
     /// of its updates.
     was_added_after_overflow: bool,

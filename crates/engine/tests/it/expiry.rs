@@ -13,7 +13,6 @@ use tachometer::{
 };
 use test_support::causality::SetOnDrop;
 use test_support::manual_engine_with_clock;
-use test_support::process::isolated_stderr;
 use test_support::random::Random;
 use test_support::run_isolated;
 
@@ -519,26 +518,33 @@ fn the_idle_time_begins_when_a_long_timer_is_discarded() {
 }
 
 #[test]
-fn a_series_that_cannot_expire_because_two_families_have_it_is_reported_once() {
-    let stderr = isolated_stderr(|| {
-        let registry = Registry::new();
+fn a_series_of_two_families_ends_when_it_has_expired_in_both() {
+    for expires in [[true, true], [true, false], [false, true]] {
+        let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
+        let engine = manual_engine_with_clock(&registry, &clock);
         let scope = registry.scope([("shard", "7")]).unwrap();
-        for (name, expires) in [("expiring_total", true), ("lasting_total", false)] {
-            let mut metric = registry.metric(name, "Calls.");
-            if expires {
-                metric = metric.expire_after(IDLE_TIMEOUT);
+        let [of_all, of_scope] =
+            [(&registry, expires[0]), (&scope, expires[1])].map(|(view, expires)| {
+                let metric = view.metric("calls_total", "Calls.");
+                if expires { metric.expire_after(IDLE_TIMEOUT) } else { metric }
+            });
+        let of_all: FamilyOf<Counter, [String; 2]> =
+            of_all.keys(["shard", "key"]).family_of().unwrap();
+        let of_scope: FamilyOf<Counter, [String; 1]> = of_scope.keys(["key"]).family_of().unwrap();
+        let after_a_long_time = || {
+            for _ in 0..10 {
+                clock.advance(IDLE_TIMEOUT);
+                engine.refresh();
             }
-            let of_all: FamilyOf<Counter, [String; 2]> =
-                metric.keys(["shard", "key"]).family_of().unwrap();
-            let of_scope: FamilyOf<Counter, [String; 1]> =
-                scope.metric(name, "Calls.").keys(["key"]).family_of().unwrap();
-            for key in ["a", "b"] {
-                of_all.at(["7", key]).inc();
-                of_scope.at([key]).inc();
-            }
-        }
-    });
-    let Some(stderr) = stderr else { return };
-    assert_eq!(stderr.lines().count(), 1, "{stderr}");
-    assert!(stderr.contains("two families of \"expiring_total\""), "{stderr}");
+            engine.refresh().counter("calls_total").ok()
+        };
+        of_all.at(["7", "a"]).inc();
+        let handle = of_scope.handle(["a"]);
+        assert_eq!(after_a_long_time(), Some(1));
+        handle.inc();
+        of_scope.at(["a"]).inc();
+        assert_eq!(after_a_long_time(), Some(3));
+        drop(handle);
+        assert_eq!(after_a_long_time(), expires.contains(&false).then_some(3), "{expires:?}");
+    }
 }

@@ -129,26 +129,20 @@ fn a_stopwatch_with_buckets_outlasts_an_expiry_but_not_a_removal() {
 }
 
 #[test]
-fn a_stopwatch_says_if_too_many_removals_may_have_cost_its_time() {
-    let stderr = isolated_stderr(|| {
-        let fixture = Fixture::new();
-        for (name, removals, count) in [("kept", 1_023, 1), ("lost", 1_024, 0)] {
-            let waits = fixture.expiring(name).buckets(Buckets::Fixed(&[1.0]));
-            let waits: FamilyOf<Timing, u32> = waits.family_of().unwrap();
-            let stopwatches = [0, 1, 1].map(|key| waits.at(key).start());
-            assert!(waits.remove(1));
-            assert_eq!(fixture.expire_idle(), 0);
-            for key in 2..=removals {
-                waits.at(key).record(Duration::ZERO);
-                assert!(waits.remove(key));
-            }
-            drop(stopwatches);
-            assert_eq!((waits.at(0).count(), waits.at(1).count()), (count, 0));
+fn a_stopwatch_records_however_many_other_series_were_removed() {
+    let fixture = Fixture::new();
+    for (name, removals) in [("few", 1_000), ("many", 3_000)] {
+        let waits = fixture.expiring(name).buckets(Buckets::Fixed(&[1.0]));
+        let waits: FamilyOf<Timing, u32> = waits.family_of().unwrap();
+        let stopwatches = [0, 1].map(|key| waits.at(key).start());
+        assert_eq!(fixture.expire_idle(), 0);
+        for key in (1..=removals).rev() {
+            waits.at(key).record(Duration::ZERO);
+            assert!(waits.remove(key));
         }
-    });
-    let Some(stderr) = stderr else { return };
-    assert_eq!(stderr.matches("a stopwatch of \"lost\"").count(), 1, "{stderr}");
-    assert!(!stderr.contains("kept"), "{stderr}");
+        drop(stopwatches);
+        assert_eq!((waits.at(0).count(), waits.at(1).count()), (1, 0));
+    }
 }
 
 #[test]

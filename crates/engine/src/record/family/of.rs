@@ -341,8 +341,8 @@ impl<M: Element, L: Labels> FamilyOf<M, L> {
     /// creates it again, even if `remove` or `forget` was called for it after the expiry.
     ///
     /// A series can belong to two families, such as one of a scope and one that has the scope's
-    /// label as a key. Such a series does not expire, and `forget` and `member` do not remove it.
-    /// `remove` removes it from both families. If either family has an expiry, a warning is logged.
+    /// label as a key. Such a series stays until it has expired in both, or both have forgotten it.
+    /// `remove` removes it from both families.
     ///
     /// Has no effect on a registered family, whose next use then logs a warning.
     #[track_caller]

@@ -73,8 +73,7 @@ impl SeriesTable {
                 && family.get(&access, hash, values).is_none()
                 && !family.may_create(reservation, hash)
             {
-                drop(access);
-                return family.log_forgotten_removals(reservation);
+                return;
             }
             let purpose = change.purpose();
             if let Some(place) = family.place_for_update(&access, hash, values, purpose) {

@@ -20,15 +20,12 @@
 use super::format::{Format, may_add_series};
 use super::insert::Purpose;
 use super::key::Packed;
-use super::removals::RING_LEN;
 use super::{DynamicFamily, Member, MemberState, hash_of};
-use crate::logging::{Level, log_message};
 use crate::registry::SlotGuard;
 use crate::registry::allocation::Place;
 use std::sync::atomic::Ordering;
 use tachometer_kernel::record::{Access, FastAccess, InUpdate};
 use tachometer_kernel::refs::drop_after_lookups;
-use tachometer_kernel::sync::reentrancy::Busy;
 
 impl DynamicFamily {
     /// Returns the series of `values`, creating it if necessary. If that fails, returns the
@@ -137,30 +134,9 @@ impl DynamicFamily {
     }
 
     /// Whether the update that made the reservation may create the series with `hash`. Returns
-    /// `false` if the application may have removed that series since the reservation.
+    /// `false` if the application has removed that series since the reservation.
     pub(crate) fn may_create(&self, reservation: SeriesReservation, hash: u64) -> bool {
-        reservation.0.is_none_or(|removal_count| !self.removals.may_include(hash, removal_count))
-    }
-
-    /// Logs, once, if [`Self::may_create`] may have refused a series that has only expired. Call
-    /// this outside an update.
-    #[cold]
-    pub(crate) fn log_forgotten_removals(&self, reservation: SeriesReservation) {
-        // Relaxed: the flag publishes no other data.
-        if let Some(start_count) = reservation.0
-            && self.keeps_removed_hashes()
-            && self.removals.count().wrapping_sub(start_count) >= RING_LEN
-            && let Some(_busy) = Busy::begin()
-            && !self.has_logged_forgotten_removals.swap(true, Ordering::Relaxed)
-        {
-            let message = format!(
-                "a stopwatch of {:?} recorded nothing: its series is gone, and after {RING_LEN} \
-                 removals the family cannot tell whether it was removed or has expired; raise \
-                 `expire_after` above the longest duration, or time through a handle",
-                self.name()
-            );
-            log_message(Level::Warn, message);
-        }
+        reservation.0.is_none_or(|removal_count| !self.removals.includes(hash, removal_count))
     }
 }
 

@@ -7,12 +7,12 @@ use crate::Kind;
 use crate::limits::MAX_LABEL_VALUE_BYTES;
 use crate::logging::{Level, log_message};
 use crate::options::Encoding;
+use crate::registry::SlotGuard;
 use crate::registry::allocation::Allocation;
 use crate::registry::idle::IdleState;
 use crate::registry::registration::Flag;
 use crate::registry::scope::Scope;
 use crate::registry::series_labels::SeriesLabels;
-use crate::registry::{SlotGuard, Tables};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use tachometer_kernel::lease::Lease;
@@ -113,23 +113,6 @@ impl DynamicFamily {
                 self.name()
             );
             log_message(Level::Error, message);
-        }
-    }
-
-    /// Logs, once, that this family has adopted a series of another, if that series should expire.
-    /// Each family takes the other's guard for a handle, and so keeps the series.
-    fn log_shared_series(&self, tables: &Tables, is_owned_by_handles: bool) {
-        let mut families = tables.families[&self.definition.name].dynamic_families.iter();
-        // Relaxed: the flag publishes no other data.
-        if (is_owned_by_handles || families.any(|it| it.family.config.expire_after.is_some()))
-            && !self.has_logged_shared_series.swap(true, Ordering::Relaxed)
-        {
-            let message = format!(
-                "two families of {:?}, with different keys or scopes, have the same series, which \
-                 therefore does not expire; record it through one family, or call `remove`",
-                self.name()
-            );
-            log_message(Level::Warn, message);
         }
     }
 
@@ -236,9 +219,7 @@ impl DynamicFamily {
         self.is_full.store(false, Ordering::Relaxed);
         set_gauge(&guard);
         let (registration, _) = guard.series();
-        if registration.has(Flag::Member) {
-            self.log_shared_series(&tables, is_owned_by_handles);
-        }
+        let is_guest = registration.has(Flag::Member) && registration.labels().len() == 1;
         registration.set(Flag::Member);
         if is_adopted {
             registration.set(Flag::Adopted);
@@ -273,6 +254,7 @@ impl DynamicFamily {
             is_forgotten: false,
             has_timers: false,
             is_adopted,
+            is_guest,
             was_added_after_overflow: self.overflowed.get().is_some(),
         });
         let MemberList { states, size, .. } = &mut *members;

@@ -282,8 +282,6 @@ impl DynamicFamily {
             has_warned: AtomicBool::new(false),
             has_logged_label_count: AtomicBool::new(false),
             has_logged_shared_text: AtomicBool::new(false),
-            has_logged_shared_series: AtomicBool::new(false),
-            has_logged_forgotten_removals: AtomicBool::new(false),
             members: Mutex::default(),
             overflow,
             overflowed: OnceBox::new(),

@@ -77,7 +77,7 @@ impl DynamicFamily {
                 if entry.is_adopted && self.definition.kind == Kind::Gauge {
                     continue;
                 }
-                let has_handle = entry.guard.has_other_handles();
+                let has_handle = !entry.is_guest && entry.guard.has_other_handles();
                 if entry.is_owned_by_handles || entry.is_forgotten {
                     // A series that was registered outside the family notifies its own scope.
                     let will_notify =
@@ -194,7 +194,7 @@ impl DynamicFamily {
             let has_successor =
                 tables.families[&self.definition.name].waiting.newest(labels).is_some();
             if has_successor
-                || entry.guard.has_other_holders()
+                || !entry.is_guest && entry.guard.has_other_holders()
                 || !members.aliases.keys_of(entry).all(|member| member.lease.end())
             {
                 renew(entry, &members.aliases);
@@ -207,9 +207,11 @@ impl DynamicFamily {
             }
             // The series' slots are freed once both the entry and the series have been dropped.
             let entry = members.remove(position, &self.table);
-            let (registration, labels) = entry.guard.series();
-            tables.remove(registration, labels);
-            tables.scopes.remove_expired(registration);
+            if !entry.is_guest {
+                let (registration, labels) = entry.guard.series();
+                tables.remove(registration, labels);
+                tables.scopes.remove_expired(registration);
+            }
         }
     }
 }
