@@ -490,7 +490,8 @@ fn a_bundle_that_is_refused_leaves_only_the_series_that_existed_before() {
     assert!(Store::register(&shard("1")).is_err());
     registry.gauge("store_bytes_total", "The name is free again.").unwrap();
     let now = test_support::manual_engine(&registry).refresh();
-    let series = now.series().map(|it| (it.definition.name.as_str(), it.label("shard")));
+    let series = Vec::from_iter(now.series());
+    let series = series.iter().map(|it| (it.definition.name.as_str(), it.label("shard")));
     let expected = [
         ("store_bytes_total", None),
         ("store_files", None),
