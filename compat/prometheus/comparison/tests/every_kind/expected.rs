@@ -70,7 +70,10 @@ pub fn for_values(series: Series, values: &[f64]) -> Expected {
             parts.extend(buckets(metric, values));
             parts.extend(histogram_quantiles(&sorted));
         }
-        Kind::Summary => parts.extend(summary_quantiles(metric.api, &sorted)),
+        Kind::Summary => {
+            sorted.retain(|value| !value.is_nan());
+            parts.extend(summary_quantiles(metric.api, &sorted));
+        }
         _ => parts = vec![(Part::Value, sum)],
     }
     parts.into_iter().map(|(part, allowed)| ((series, part), allowed)).collect()

@@ -56,8 +56,8 @@ impl Model {
             Update::Set(value) => current.values = vec![value],
             Update::Record(value) => {
                 let is_accepted = match (metric.api, metric.kind) {
-                    (_, Kind::FloatCounter | Kind::Hdr) => value >= 0.0,
-                    (_, Kind::Summary) | (Api::Adapter, Kind::Explicit) => value.is_finite(),
+                    (_, Kind::FloatCounter) => value >= 0.0,
+                    (Api::Native, Kind::Summary) => value.is_finite(),
                     _ => true,
                 };
                 current.values.extend(is_accepted.then_some(value));

@@ -88,17 +88,17 @@ fn random_update(
     if api == Api::DropIn && kind.is_counter() && random.below(4) == 0 {
         return Update::Reset;
     }
-    let is_unsigned = kind == Kind::Counter
-        || matches!((api, kind), (Api::Native, Kind::Hdr) | (Api::DropIn, Kind::FloatCounter));
+    // A negative value or NaN turns an adapter's HDR histogram into another kind of metric. The
+    // adapters' test `any_value` checks that.
+    let is_unsigned = matches!(kind, Kind::Counter | Kind::Hdr)
+        || (api, kind) == (Api::DropIn, Kind::FloatCounter);
     let is_integer = matches!(kind, Kind::Counter | Kind::UpDownCounter | Kind::IntGauge)
         || (api, kind) == (Api::Native, Kind::Hdr);
     // Values are multiples of 1/8, so that their sums are exact.
     let mut value = random.magnitude(16) as f64 / if is_integer { 1.0 } else { 8.0 };
     let one_in = if kind.is_gauge() { 2 } else { unusual_one_in };
     if !is_unsigned && random.below(one_in) == 0 {
-        // A negative value turns an adapter's HDR histogram into another kind of metric. The
-        // adapters' test `any_value` checks that.
-        let is_nan = !is_integer && (random.below(5) == 0 || kind == Kind::Hdr);
+        let is_nan = !is_integer && random.below(5) == 0;
         value = if is_nan { f64::NAN } else { -value };
     }
     if matches!(kind, Kind::Gauge | Kind::IntGauge) && random.below(2) == 0 {
