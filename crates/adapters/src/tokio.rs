@@ -20,21 +20,25 @@
 //! | `tokio_worker_parks_total{worker}` | How often a worker parked because it had no work |
 //!
 //! The values are read once before each snapshot, which costs a few loads per worker. The series
-//! are sums over all runtimes that were registered in one [scope](Registry::scope). To tell runtimes
-//! apart, or to unregister one, give each its own scope.
+//! are sums over all runtimes that were registered with the same labels. To tell runtimes apart, give
+//! each a [scope](Registry::scope) with its own labels. A runtime leaves the sums when the last scope
+//! through which it was registered is [unregistered](Registry::unregister), even if it keeps running.
 //!
 //! A runtime that has shut down leaves the gauges and is released, and the counters keep what it has
 //! added. tokio does not report a shutdown, so each snapshot spawns an empty task on a runtime that has
 //! no tasks, to see whether it is accepted.
 
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::task::{Context, Poll, Waker};
-use tachometer_engine::adapter::{copied_counter, forks, had_snapshot, shared};
-use tachometer_engine::{Counter, Error, Registry, Unit};
+use tachometer_engine::adapter::{attached, copied_counter, forks, had_snapshot, shared};
+use tachometer_engine::{Counter, Error, Registry, Unit, WeakRegistry};
 use tachometer_support::sync::ForkLock;
 use tokio::runtime::Handle;
 use tokio::task::JoinHandle;
+
+/// The label of the scope that has a runtime's [`Claim`]. No series has it.
+const CLAIM_LABEL: &str = "tachometer_tokio_runtime";
 
 /// Registers the metrics of the runtime that `handle` belongs to. Registering it again in the same
 /// scope does nothing.
@@ -43,23 +47,30 @@ use tokio::task::JoinHandle;
 /// Returns an error if one of the metrics is already registered with a different definition, or if
 /// there are too many series.
 pub fn register(registry: &Registry, handle: &Handle) -> Result<(), Error> {
+    let claim_scope = registry.scope([(CLAIM_LABEL, handle.id().to_string())])?;
+    let claim = Arc::downgrade(&attached(&claim_scope, "", || Claim));
     // `shared` returns the one value of this type that the registry's scope stores.
     let (registered, registry) = &shared(registry, "", |_| RegisteredRuntimes::default());
     let mut has_collector = registered.has_collector.lock();
-    if registered.runtimes.lock().iter().any(|runtime| runtime.handle.id() == handle.id()) {
+    let is_same = |runtime: &&mut Runtime| runtime.handle.id() == handle.id();
+    if let Some(runtime) = registered.runtimes.lock().iter_mut().find(is_same) {
+        runtime.claim = claim;
         return Ok(());
     }
     if !*has_collector {
         add_collector(registry, registered.runtimes.clone())?;
         *has_collector = true;
     }
-    let runtime = Runtime::register(registry, handle)?;
-    let mut runtimes = registered.runtimes.lock();
+    let runtime = Runtime::register(registry, handle, claim, claim_scope.downgrade())?;
     // Without an engine, no snapshot would release the runtimes that have ended.
-    runtimes.retain_mut(|runtime| runtime.read().is_some());
-    runtimes.push(runtime);
+    read_all(&registered.runtimes);
+    registered.runtimes.lock().push(runtime);
     Ok(())
 }
+
+/// Exists while a scope that has registered a runtime remains, because the registry keeps an attached
+/// value for that long. Each runtime's claim is in a nested scope, so that it can be removed alone.
+struct Claim;
 
 /// The runtimes that are read for one scope of a registry.
 #[derive(Default)]
@@ -78,19 +89,29 @@ fn add_collector(registry: &Registry, runtimes: Arc<ForkLock<Vec<Runtime>>>) -> 
     let queued = registry
         .gauge("tokio_global_queue_depth", "Tasks waiting in the queue that all workers share.")?;
     registry.before_snapshots(move || {
-        let mut total = Load::default();
-        runtimes.lock().retain_mut(|runtime| {
-            let Some(load) = runtime.read() else { return false };
-            total.workers += load.workers;
-            total.tasks += load.tasks;
-            total.queued += load.queued;
-            true
-        });
+        let total = read_all(&runtimes);
         workers.set(total.workers as f64);
         tasks.set(total.tasks as f64);
         queued.set(total.queued as f64);
     });
     Ok(())
+}
+
+/// Updates the counters, releases the runtimes that have shut down, and returns the total load of the
+/// claimed ones.
+fn read_all(runtimes: &ForkLock<Vec<Runtime>>) -> Load {
+    let mut total = Load::default();
+    let ended = Vec::from_iter(runtimes.lock().extract_if(.., |runtime| {
+        let Some(load) = runtime.read() else { return true };
+        total.workers += load.workers;
+        total.tasks += load.tasks;
+        total.queued += load.queued;
+        false
+    }));
+    for scope in ended.iter().filter_map(|runtime| runtime.claim_scope.upgrade()) {
+        scope.unregister();
+    }
+    total
 }
 
 /// The values of the gauges.
@@ -104,6 +125,10 @@ struct Load {
 struct Runtime {
     /// This keeps the runtime's descriptors open, even after its shutdown.
     handle: Handle,
+    /// Without its claim, a runtime adds nothing. It is still read, so that no work is counted twice if
+    /// it is registered again.
+    claim: Weak<Claim>,
+    claim_scope: WeakRegistry,
     /// The busy time and the parks of each worker.
     totals: Vec<[MirroredCounter; 2]>,
     /// An empty task that has not run yet. A shutdown cancels it.
@@ -113,7 +138,12 @@ struct Runtime {
 }
 
 impl Runtime {
-    fn register(registry: &Registry, handle: &Handle) -> Result<Runtime, Error> {
+    fn register(
+        registry: &Registry,
+        handle: &Handle,
+        claim: Weak<Claim>,
+        claim_scope: WeakRegistry,
+    ) -> Result<Runtime, Error> {
         let metrics = handle.metrics();
         let is_late = had_snapshot(registry);
         let mut totals = Vec::new();
@@ -132,16 +162,23 @@ impl Runtime {
             ];
             totals.push(counters.map(|counter| MirroredCounter { counter, previous_total: 0 }));
         }
-        Ok(Runtime { handle: handle.clone(), totals, probe: None, forks: forks() })
+        Ok(Runtime {
+            handle: handle.clone(),
+            claim,
+            claim_scope,
+            totals,
+            probe: None,
+            forks: forks(),
+        })
     }
 
-    /// Updates the counters, and returns the runtime's load, or `None` if it has shut down.
+    /// Updates the counters, and returns the load that counts, or `None` if it has shut down.
     fn read(&mut self) -> Option<Load> {
-        let metrics = self.handle.metrics();
+        let (metrics, is_claimed) = (self.handle.metrics(), self.claim.strong_count() > 0);
         for (worker, [busy, parks]) in self.totals.iter_mut().enumerate() {
             let nanoseconds = metrics.worker_total_busy_duration(worker).as_nanos();
-            busy.advance_to(u64::try_from(nanoseconds).unwrap_or(u64::MAX));
-            parks.advance_to(metrics.worker_park_count(worker));
+            busy.advance_to(u64::try_from(nanoseconds).unwrap_or(u64::MAX), is_claimed);
+            parks.advance_to(metrics.worker_park_count(worker), is_claimed);
         }
         if self.is_probe_cancelled() {
             return None;
@@ -157,7 +194,7 @@ impl Runtime {
         if load.tasks == 0 && self.probe.is_none() && self.forks == forks() {
             self.probe = Some(self.handle.spawn(async {}));
         }
-        (!self.is_probe_cancelled()).then_some(load)
+        (!self.is_probe_cancelled()).then_some(if is_claimed { load } else { Load::default() })
     }
 
     /// Forgets the probe if it has ended, and returns whether a shutdown has cancelled it.
@@ -179,8 +216,10 @@ struct MirroredCounter {
 }
 
 impl MirroredCounter {
-    fn advance_to(&mut self, total: u64) {
-        self.counter.add(total.saturating_sub(self.previous_total));
+    fn advance_to(&mut self, total: u64, is_counted: bool) {
+        if is_counted {
+            self.counter.add(total.saturating_sub(self.previous_total));
+        }
         self.previous_total = total;
     }
 }

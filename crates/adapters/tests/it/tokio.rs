@@ -118,3 +118,39 @@ fn runtimes_in_one_scope_are_added_up() {
     let gauges = ["tokio_workers", "tokio_alive_tasks", "tokio_global_queue_depth"];
     assert_eq!(gauges.map(|name| now.gauge(name).unwrap()), [2.0, 7.0, 7.0]);
 }
+
+#[test]
+fn a_runtime_counts_only_while_a_scope_that_has_registered_it_remains() {
+    let registry = Registry::new();
+    let engine = manual_engine(&registry);
+    let [old, new] = [3, 4].map(|tasks| {
+        let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
+        for _ in 0..tasks {
+            runtime.spawn(std::future::pending::<()>());
+        }
+        runtime
+    });
+    let register = |runtime: &tokio::runtime::Runtime| {
+        let scope = registry.scope([("replica", "1")]).unwrap();
+        facade::tokio::register(&scope, runtime.handle()).unwrap();
+        scope
+    };
+    let read = || {
+        let now = engine.refresh();
+        let tasks = now.gauge("tokio_alive_tasks").unwrap();
+        (tasks, now.counter("tokio_worker_parks_total").unwrap())
+    };
+    let [first, second, third] = [&old, &new, &new].map(register);
+    assert_eq!(read(), (7.0, 0));
+    first.unregister();
+    second.unregister();
+    // The worker parks while it waits for the blocking task.
+    while old.metrics().worker_park_count(0) == 0 {
+        let sleep = || std::thread::sleep(Duration::from_millis(1));
+        old.block_on(old.spawn_blocking(sleep)).unwrap();
+    }
+    assert_eq!(read(), (4.0, 0));
+    let _again = register(&old);
+    third.unregister();
+    assert_eq!(read(), (3.0, 0));
+}
