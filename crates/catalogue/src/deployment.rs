@@ -1,5 +1,7 @@
 //! Metrics for replicated deployments: replicas, requests, errors and latency. The metric names
-//! match those of the fog-compute project.
+//! are those of the fog-compute project, except that its `deployment_latency`, in milliseconds, is
+//! `deployment_latency_seconds`. `deployment_error_rate` is a fraction of the requests, where
+//! fog-compute has errors per second.
 //!
 //! The application only counts requests and errors. Recording rules derive their rates.
 //!

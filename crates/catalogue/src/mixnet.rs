@@ -1,5 +1,7 @@
 //! Metrics for a node of a mixnet, a network that relays and reorders packets to hide their
-//! senders. The metric names match those of the Betanet project.
+//! senders. The metric names are those that the fog-compute project has for its mixnet Betanet,
+//! except that the two counters gain `_total`, and `betanet_latency`, in milliseconds, is
+//! `betanet_latency_seconds`.
 //!
 //! ```
 //! use tachometer::Registry;

@@ -1,5 +1,6 @@
 //! CPU, memory, disk and network metrics for machines, with one series per node. The metric names
-//! match those of the fog-compute project.
+//! are those of the fog-compute project, except that its gauge `node_network_io` is the counter
+//! `node_network_io_bytes_total`. Usages are fractions, where fog-compute has percentages.
 //!
 //! ```
 //! use tachometer::Registry;

@@ -1,5 +1,5 @@
-//! Totals for a distributed system: nodes, deployments and uptime. The metric names match those of
-//! the fog-compute project.
+//! Totals for a distributed system: nodes, deployments and uptime. The metric names are those of
+//! the fog-compute project, except that its `system_uptime` is `system_uptime_seconds`.
 //!
 //! ```
 //! use tachometer::Registry;
