@@ -25,22 +25,26 @@ pub const EXACT_COUNT: [&str; 4] = [
     "or floor(increase(SELECTOR[RANGE]) + 0.000001) <= (count_over_time(SELECTOR[RANGE]) + 1.2) / 2.2)",
 ];
 
-/// Replaces each `increase` of a selector in `expression` with [`EXACT_COUNT`]. The selectors must
-/// be those of integer counters. An expression that already counts exactly is left as it is.
+/// Returns the [`EXACT_COUNT`] of the integer `counter` in `range`.
+#[inline]
+pub fn exact_count(counter: &str, range: &str) -> String {
+    EXACT_COUNT.join(" ").replace("RANGE", range).replace("SELECTOR", counter)
+}
+
+/// Replaces each `increase` of a selector in `expression` with its [`exact_count`].
+///
+/// This is the last step for a panel's own queries, because the dashboard combines them as declared.
+/// It is not for the queries of a panel's alerts, which must show what their rules evaluate.
 #[inline]
 pub fn with_exact_counts(expression: &str) -> String {
     const CALL: &str = "increase(";
-    if expression.contains("<= bool min_over_time(") {
-        return expression.to_owned();
-    }
     let (mut exact, mut rest) = (String::new(), expression);
     while let Some((before, arguments)) = rest.split_once(CALL) {
         exact += before;
         rest = arguments;
         match split_range(arguments).filter(|_| !before.ends_with(is_of_name)) {
             Some((selector, range, after)) => {
-                exact +=
-                    &EXACT_COUNT.join(" ").replace("RANGE", range).replace("SELECTOR", selector);
+                exact += &exact_count(selector, range);
                 rest = after;
             }
             None => exact += CALL,
@@ -53,8 +57,7 @@ pub fn with_exact_counts(expression: &str) -> String {
 /// if the count is unknown. An alert or a ranking must not miss a series for having many events.
 #[inline]
 pub fn count_or_estimate(counter: &str, range: &str) -> String {
-    let count = EXACT_COUNT.join(" ").replace("RANGE", range).replace("SELECTOR", counter);
-    format!("{count} or increase({counter}[{range}])")
+    format!("{} or increase({counter}[{range}])", exact_count(counter, range))
 }
 
 /// Returns PromQL for the events of `counter` in 5 minutes, counting from zero if the series is

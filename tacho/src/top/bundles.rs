@@ -62,7 +62,7 @@ pub(super) struct PanelSpec {
 }
 
 impl PanelSpec {
-    /// Returns the query for one of its targets. A count of events is not extrapolated.
+    /// Returns the query for a target that is not an alert's. A count of events is not extrapolated.
     pub fn query(&self, target: &Target) -> String {
         if self.metric_type == "counter" && self.unit == "number" {
             return with_exact_counts(&target.expression);

@@ -314,7 +314,8 @@ impl Poller {
                 if !is_alert && histogram_count > MAX_LINES { coarse_grid } else { fine_grid };
             // `$window` is left in the expression for the process to substitute, because the rate
             // window depends on the resolution of the process's history.
-            let mut expression = spec.query(target);
+            let mut expression =
+                if is_alert { target.expression.clone() } else { spec.query(target) };
             // A quantile over all of the histograms is a single series, so it needs no count query.
             let is_merged = !is_alert && histogram_count > 0 && target.is_quantile();
             let series_count = if is_merged { 1 } else { self.count_series(&expression, grid) };

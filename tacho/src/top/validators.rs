@@ -7,7 +7,7 @@ use ratatui::style::Stylize;
 use ratatui::text::Line as Row;
 use tachometer::catalogue::hotstuff2::Conduct;
 use tachometer::query::InstantSample;
-use tachometer_catalogue::charts::with_exact_counts;
+use tachometer_catalogue::charts::exact_count;
 
 use super::format::format_value;
 use super::names::LabelRoles;
@@ -40,7 +40,7 @@ pub(super) fn query(roles: &LabelRoles, range: Duration) -> String {
     let chain = roles.groups.join(", ");
     let missed = |duty| {
         let seconds = range.as_secs().max(1);
-        with_exact_counts(&format!("increase(hotstuff_validator_missed_{duty}_total[{seconds}s])"))
+        exact_count(&format!("hotstuff_validator_missed_{duty}_total"), &format!("{seconds}s"))
     };
     let power = "hotstuff_validator_power_ratio".to_owned();
     let facts = [states(&chain), missed("proposals"), missed("votes"), power];

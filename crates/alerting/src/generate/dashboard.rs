@@ -65,7 +65,8 @@ fn panels_of(metric: &Series) -> Vec<Panel> {
     let mut panels = charts::panels(metric);
     for panel in &mut panels {
         if metric.kind() == Kind::Counter && panel.unit == PanelUnit::Number {
-            for target in &mut panel.targets {
+            // The expressions of alerts come first, one for each threshold.
+            for target in panel.targets.iter_mut().skip(panel.thresholds.len()) {
                 let exact = charts::with_exact_counts(&target.expression(WINDOW));
                 *target = Target::new(exact, target.legend);
             }

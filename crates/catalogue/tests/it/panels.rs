@@ -69,7 +69,6 @@ fn only_the_increase_of_a_plain_selector_is_replaced() {
         assert_eq!(with_exact_counts(kept), kept);
     }
     let exact = with_exact_counts(r#"sum(increase(a{b=~"[cd]"}[$window])) + increase(e[5m])"#);
-    assert_eq!(with_exact_counts(&exact), exact);
     assert!(exact.starts_with(r#"sum(((a{b=~"[cd]"} - (a{b=~"[cd]"} offset $window)"#), "{exact}");
     assert!(exact.contains(") + ((e - (e offset 5m)"), "{exact}");
 }

@@ -127,9 +127,10 @@ export class Panel {
       ? [...this.spec.companions.numbers, ...this.spec.companions.changes] : [];
     const step = `${Math.round(this.view().step * 1000)}ms`;
     const countsEvents = this.spec.type === "counter" && this.spec.unit === "number";
-    const exact = (expression) => countsEvents ? withExactCounts(expression) : expression;
-    const write = ({ expression }) => filtered(exact(expression).replaceAll("$step", step), state.filter);
-    return [...lines, ...companions].map((target) => ({ ...target, text: write(target) }));
+    // The expressions of alerts come first, and stay as their rules have them.
+    const exact = (expression, index) => countsEvents && index >= this.spec.thresholds.length ? withExactCounts(expression) : expression;
+    const write = ({ expression }, index) => filtered(exact(expression, index).replaceAll("$step", step), state.filter);
+    return [...lines, ...companions].map((target, index) => ({ ...target, text: write(target, index) }));
   }
 
   /** The expression of a heat map's columns. Scraped as text, a histogram is its buckets. */

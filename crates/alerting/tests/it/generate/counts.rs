@@ -1,6 +1,7 @@
 //! Generated panels show the true number of events, or none.
 
 use std::time::Duration;
+use tachometer::catalogue::hotstuff2::ConsensusMetrics;
 use tachometer::catalogue::raft::{ElectionResult, RaftMetrics};
 use tachometer::generate::Dashboard;
 use tachometer::query::{Answer, Labels, Query, Settings, Source};
@@ -55,6 +56,17 @@ fn elections_are_not_extrapolated() {
     for (values, expected) in CASES {
         let source = MemorySource::default().with(&[("__name__", ELECTIONS)], &samples(values));
         assert_eq!(total(&query, &source, NOW_MS), expected, "{values:?}");
+    }
+}
+
+#[test]
+fn the_quantity_of_an_alert_is_plotted_as_the_rule_evaluates_it() {
+    let bundle = ConsensusMetrics::declaration();
+    for panel in Dashboard::of_bundle(&bundle).panels() {
+        for (target, threshold) in panel.targets.iter().zip(&panel.thresholds) {
+            let alert = bundle.alerts().find(|alert| alert.name == threshold.alert).unwrap();
+            assert_eq!(target.expression("1m"), alert.expression());
+        }
     }
 }
 
