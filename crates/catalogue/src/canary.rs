@@ -32,6 +32,7 @@ pub(crate) fn service() -> Service {
             // a canary release.
             ended: r#"canary_requests_total{canary!=""}"#,
             stand_in: None,
+            streams: None,
             failed: r#"canary_requests_total{result="error"}"#,
             late: Late::Counters(r#"canary_requests_total{result="late"}"#),
             hanging: Hanging::Counters(r#"canary_requests_total{result="hanging"}"#),

@@ -20,13 +20,16 @@ bundle! {
     pub struct HttpMetrics("http_", "HTTP") {
         "Routes":
         /// Requests by `result`: `ok`, `error`, `late` for the route's latency or a timeout, or `cancelled` before
-        /// that. A stream that fails after an `ok` counts again. Mistakes of clients are left out, or are `ignored` once the
+        /// that. Each counts once, and a good response when its body ends. Mistakes of clients are left out, or are `ignored` once the
         /// route has had a cancellation.
         pub outcomes: FamilyOf<Counter, [String; 3]> = "route_outcomes_total", keys(["method", "route", "result"]), limit(OUTCOME_LIMIT)
             => asks("Which routes serve their clients?"), titled("Outcomes of HTTP requests"), headline(), judges(service());
         /// Requests that still have no response after their route's latency. A route without one has no series.
         pub overdue: FamilyOf<UpDownCounter, [String; 2]> = "route_requests_overdue", keys(["method", "route"])
             => asks("On which routes do requests hang?"), titled("Overdue HTTP requests");
+        /// Good responses whose body was not ready at once, by `event`: `opened` at its first wait, and `closed` at its end.
+        pub streams: FamilyOf<Counter, [String; 3]> = "route_streams_total", keys(["method", "route", "event"]), limit(OUTCOME_LIMIT)
+            => asks("Which routes stream their responses?"), titled("HTTP streams");
     }
 }
 
@@ -37,6 +40,7 @@ fn service() -> Service {
             outcome: "result",
             ended: r#"http_route_outcomes_total{result=~"ok|error|late"}"#,
             stand_in: None,
+            streams: Some("http_route_streams_total"),
             failed: r#"http_route_outcomes_total{result="error"}"#,
             late: Late::Counters(r#"http_route_outcomes_total{result="late"}"#),
             hanging: Hanging::Gauges("http_route_requests_overdue".to_owned()),

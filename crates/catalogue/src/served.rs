@@ -52,6 +52,9 @@ pub struct RequestSeries {
     /// A fallback expression for the number of requests in the last 15 s. It is used for each
     /// operation of a node that lacks the counters in `ended`.
     pub(crate) stand_in: Option<&'static str>,
+    /// The name of the counters of the streams that were `opened` and `closed`. An open stream has
+    /// been answered, but is not yet in `ended`.
+    pub(crate) streams: Option<&'static str>,
     /// Selects the counters of the requests that have failed.
     pub(crate) failed: &'static str,
     pub(crate) late: Late,
@@ -99,15 +102,28 @@ impl RequestSeries {
         }
     }
 
+    /// Like [`increase`](Self::increase), and adds the growth of the open streams in `window`. Without
+    /// those, a few errors among thousands of new streams would look like an outage.
+    fn increase_with_streams(&self, counters: &str, window: &str) -> String {
+        let ended = self.increase(counters, window);
+        let Some(streams) = self.streams else { return ended };
+        let [opened, closed] = ["opened", "closed"]
+            .map(|event| format!(r#"increase({streams}{{event="{event}"}}[{window}])"#));
+        format!(
+            r#"{ended} or label_replace({opened} - ignoring (event) {closed} > 0, "result", "open", "", "")"#
+        )
+    }
+
     /// Returns PromQL for the cancellations in `window`, with the label `how`, if there are so many
     /// that they count as suffering.
     fn given_up(&self, nodes: &str, window: &str) -> Option<String> {
         let Cancelled { requests, answered, .. } = self.cancelled.as_ref()?;
         // Sum over the nodes before comparing, because a hedged request is cancelled on one node
         // and answered by another.
-        let [requests, answered] = [requests, answered].map(|counters| {
-            format!("sum without ({}, {nodes}) ({})", self.outcome, self.increase(counters, window))
-        });
+        let counts =
+            [self.increase(requests, window), self.increase_with_streams(answered, window)];
+        let [requests, answered] =
+            counts.map(|count| format!("sum without ({}, {nodes}) ({count})", self.outcome));
         Some(format!(
             r#"label_replace({requests} > {FEW_CANCELLED} + {CANCELLED_PER_ANSWER} * {answered}, "how", "cancelled", "", "")"#
         ))
@@ -141,14 +157,14 @@ impl RequestSeries {
         format!("sum without ({}, {nodes}) ({ways})", self.outcome)
     }
 
-    /// Returns PromQL for the number of requests that ended in `window` or still hang, summed over
-    /// the labels in `nodes`.
+    /// Returns PromQL for the number of requests that ended in `window`, began to stream or still
+    /// hang, summed over the labels in `nodes`.
     pub fn all(&self, nodes: &str, window: &str) -> String {
         self.all_with(self.given_up(nodes, window).as_deref(), nodes, window)
     }
 
     fn all_with(&self, given_up: Option<&str>, nodes: &str, window: &str) -> String {
-        let mut requests = self.increase(self.ended, window);
+        let mut requests = self.increase_with_streams(self.ended, window);
         if let Some(stand_in) = self.stand_in {
             requests += &format!(" or ignoring ({}) {stand_in}", self.outcome);
         }

@@ -42,7 +42,10 @@ impl<B: Body> Body for FollowedBody<B> {
         let polled = this.inner.as_mut().poll_frame(context);
         in_flight.phase = Phase::Waiting;
         match &polled {
-            Poll::Pending => return polled,
+            Poll::Pending => {
+                in_flight.open_stream();
+                return polled;
+            }
             Poll::Ready(None) => progress.end(in_flight, None),
             Poll::Ready(Some(Err(_))) => in_flight.end("error"),
             Poll::Ready(Some(Ok(frame))) => match frame.data_ref() {

@@ -23,6 +23,7 @@
 //! | `http_grpc_responses_total{route, code}` | Completed gRPC calls by the name of their status code, such as `UNAVAILABLE` |
 //! | `http_route_outcomes_total{method, route, result}` | Requests by what they meant for their clients. See [Alerts](#alerts) |
 //! | `http_route_requests_overdue{method, route}` | Requests that still have no response after their route's latency |
+//! | `http_route_streams_total{method, route, event}` | Good responses whose body was not ready at once: `event="opened"` at its first wait, and `event="closed"` at its end |
 //!
 //! The raw path is not used as a label. A request without a route template has
 //! `route="unmatched"`, and a non-standard method has `method="other"`. Templates beyond the
@@ -41,20 +42,22 @@
 //!
 //! # Alerts
 //!
-//! The last two series form the [HTTP bundle](tachometer_catalogue::http). Each method and route
+//! The last three series form the [HTTP bundle](tachometer_catalogue::http). Each method and route
 //! pages if a large share of its requests fail, are late or hang, or if nearly all are cancelled. It warns
-//! if a small share lasts. A request is counted at the head of its response, with the first of these
-//! results that applies:
+//! if a small share lasts. A request is counted once, with the first of these results that applies:
 //!
 //! | `result` | Request |
 //! |---|---|
 //! | not counted | It is for a route [without alerts](HttpLayer::without_alerts) or for tachometer's own router, comes from a canary, or calls an unknown gRPC method. Or it fails after its upload has broken off, or is dropped or gets 408 or 504 while the handler waits for the [upload](#uploads) |
-//! | `error` | It has a 5xx status, or the service fails or panics |
-//! | `late` | It has the status 408, or its head or its cancellation comes after the route's [latency](HttpLayer::latency) or at its `grpc-timeout` |
+//! | `error` | It has a 5xx status, or the service fails or panics. Or its head was good and in time, and its body fails |
+//! | `late` | It has the status 408, or its head or its cancellation comes after the route's [latency](HttpLayer::latency) or at its `grpc-timeout`. Or it is a stream that has no message by its `grpc-timeout` |
 //! | `cancelled` | It is dropped before the head |
 //! | not counted | It has the status 401, 403, 405 or 429, which middleware can answer for a route that hangs |
 //! | `ignored` | It has another 4xx status. This shows that the route answers, and is only counted once it has had a cancellation |
-//! | `ok` | Any other. If its body fails later, that also counts as an `error`. A stream that has no message by its `grpc-timeout` also counts as `late` |
+//! | `ok` | Any other, even if its client leaves during the body |
+//!
+//! If the head is good and in time, the request gets its result when the body ends. Until then, the alerts
+//! count an open stream as served.
 //!
 //! If a request passes two layers with the same series, the outer one counts it. That needs both to run
 //! in one task.
@@ -108,6 +111,7 @@
 //! A request costs two clock reads and the lookup of its route. It takes a lock only to create a series.
 //! axum and tonic box the response's body again, which is one allocation. A request with a body of theirs adds two.
 //! If a request can be late, a response with a body adds one clock read, and each wait for its upload adds two.
+//! A body that is not ready at once adds three lookups of a series.
 //! Exemplars add the parsing of a header and a few nanoseconds for recording.
 
 mod body;

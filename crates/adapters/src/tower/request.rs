@@ -44,8 +44,10 @@ pub(super) enum Phase {
 enum Verdict {
     /// The client waits for the head of the response.
     Open,
-    /// It was counted as served. If its body fails, or stays empty until the deadline, that is counted too.
-    Served,
+    /// A good head was in time. The request is served, unless its body fails or stays empty until the
+    /// deadline.
+    Answered,
+    /// The outcome has been counted.
     Final,
 }
 
@@ -72,6 +74,8 @@ pub(super) struct InFlightRequest {
     pub(super) is_grpc: bool,
     /// Whether any of the response's body has been sent.
     has_sent_data: bool,
+    /// Whether it counts as an open stream.
+    is_open_stream: bool,
     /// Whether the service has used up the route's latency, so that no wait for the upload excuses it.
     is_late: bool,
     /// Whether it comes from a canary, or is for one of tachometer's endpoints.
@@ -106,6 +110,7 @@ impl InFlightRequest {
             #[cfg(any(feature = "axum", feature = "tonic"))]
             is_grpc: protocol == Protocol::Grpc,
             has_sent_data: false,
+            is_open_stream: false,
             is_late: false,
             is_own: is_from_canary,
             phase: Phase::InService,
@@ -220,15 +225,38 @@ impl InFlightRequest {
         Some(progress)
     }
 
-    /// Counts the outcome that the head of the response shows, because its body may take any time.
+    /// Judges the head of the response, because its body may take any time.
     fn into_streaming(mut self, progress: Progress) -> Streaming {
         let Progress { status, protocol, .. } = progress;
         // Without a latency or a deadline, the time does not matter, and the clock need not be read.
         let elapsed_ns = if self.can_be_late() { self.started_at.elapsed_ns() } else { 0 };
-        self.count(self.outcome_of(status.as_str()), elapsed_ns);
+        match self.judge(self.outcome_of(status.as_str()), elapsed_ns) {
+            Outcome::Served => {
+                (self.verdict, self.waiting) = (Verdict::Answered, None);
+                self.route.settle(Outcome::Served);
+            }
+            outcome => self.conclude(outcome),
+        }
         self.phase =
             if protocol == Protocol::Grpc { Phase::Waiting } else { Phase::Unread(status) };
         Streaming { in_flight: self, progress }
+    }
+
+    /// Called when the body is pending. Its outcome may be hours away, so until then the rules need
+    /// another sign that the request was answered.
+    #[inline]
+    pub(super) fn open_stream(&mut self) {
+        if self.verdict == Verdict::Answered && !self.is_open_stream {
+            self.is_open_stream = true;
+            self.route.open_stream();
+        }
+    }
+
+    #[inline]
+    fn close_stream(&mut self) {
+        if std::mem::take(&mut self.is_open_stream) {
+            self.route.close_stream();
+        }
     }
 
     /// Records the request as completed, with `status` as its label value.
@@ -274,12 +302,12 @@ impl InFlightRequest {
         if code == Code::UNIMPLEMENTED {
             // Clients can send any path, so an unknown gRPC method must not create a series.
             if self.route.is_path {
+                self.close_stream();
                 self.route.rename(UNMATCHED);
             }
             // This is gRPC's 404, although its status is 501.
-            if self.route.is_catch_all {
-                self.count(Outcome::Unjudged, elapsed_ns);
-                self.verdict = Verdict::Final;
+            if self.route.is_catch_all && self.verdict != Verdict::Final {
+                self.conclude(Outcome::Unjudged);
             }
         }
         self.count(self.outcome_of(code.http_status()), elapsed_ns);
@@ -321,19 +349,22 @@ impl InFlightRequest {
     /// Counts what the client has experienced, unless that is known already. `outcome` ignores the time.
     #[inline]
     fn count(&mut self, outcome: Outcome, elapsed_ns: u64) {
-        let is_news = match self.verdict {
-            Verdict::Open => true,
-            Verdict::Served => outcome == Outcome::Failed,
-            Verdict::Final => false,
+        let outcome = match self.verdict {
+            Verdict::Open => self.judge(outcome, elapsed_ns),
+            Verdict::Answered if outcome == Outcome::Failed => outcome,
+            Verdict::Answered => Outcome::Served,
+            Verdict::Final => return,
         };
-        if is_news {
-            let outcome = self.judge(outcome, elapsed_ns);
-            self.verdict =
-                if outcome == Outcome::Served { Verdict::Served } else { Verdict::Final };
-            self.waiting = None;
-            self.route.settle(outcome);
-            self.route.count(outcome);
-        }
+        self.conclude(outcome);
+    }
+
+    /// Counts the request's one outcome.
+    #[inline]
+    fn conclude(&mut self, outcome: Outcome) {
+        (self.verdict, self.waiting) = (Verdict::Final, None);
+        self.close_stream();
+        self.route.settle(outcome);
+        self.route.count(outcome);
     }
 
     /// Applies what is stated about the route, and the client's deadline.
@@ -440,12 +471,16 @@ impl InFlightRequest {
             Phase::InService => self.end_as_dropped("panicked"),
             // tonic enforces a deadline outside all layers, by dropping the call.
             Phase::Waiting if self.is_at_deadline(self.started_at.elapsed_ns()) => {
+                let (outcome, elapsed_ns) =
+                    (self.outcome_of("cancelled"), self.started_at.elapsed_ns());
                 // tonic sends the head of a stream before its first message exists.
-                if self.verdict == Verdict::Served && !self.has_sent_data {
-                    self.verdict = Verdict::Open;
+                if self.verdict == Verdict::Answered
+                    && !self.has_sent_data
+                    && self.judge(outcome, elapsed_ns) == Outcome::Late
+                {
+                    self.conclude(Outcome::Late);
                 }
-                let elapsed_ns = self.started_at.elapsed_ns();
-                self.count(self.outcome_of("cancelled"), elapsed_ns);
+                self.count(outcome, elapsed_ns);
                 self.record_grpc_call(Code::DEADLINE_EXCEEDED, elapsed_ns);
             }
             Phase::Waiting => self.end_as_dropped("cancelled"),

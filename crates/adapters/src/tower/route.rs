@@ -150,10 +150,7 @@ impl Route {
         }
         // A request that is not judged creates them too. Otherwise the rule of an event store would judge
         // its route by status.
-        if !self.has_outcome_series.load(Relaxed) {
-            judged.create(self.method, &self.name);
-            self.has_outcome_series.store(true, Relaxed);
-        }
+        self.create_outcome_series(judged);
         if outcome == Outcome::Served
             && let Some(served) = self.served(judged)
         {
@@ -164,6 +161,28 @@ impl Route {
             self.has_cancellations.store(true, Relaxed);
         }
         judged.count(self.method, &self.name, outcome);
+    }
+
+    #[inline]
+    fn create_outcome_series(&self, judged: &JudgedSeries) {
+        if !self.has_outcome_series.load(Relaxed) {
+            judged.create(self.method, &self.name);
+            self.has_outcome_series.store(true, Relaxed);
+        }
+    }
+
+    pub(super) fn open_stream(&self) {
+        let Some(judged) = &self.series.judged else { return };
+        self.create_outcome_series(judged);
+        // The rules subtract one series from the other, so they need both.
+        judged.streams.at([self.method, &self.name, "closed"]).add(0);
+        judged.streams.at([self.method, &self.name, "opened"]).inc();
+    }
+
+    pub(super) fn close_stream(&self) {
+        if let Some(judged) = &self.series.judged {
+            judged.streams.at([self.method, &self.name, "closed"]).inc();
+        }
     }
 }
 

@@ -1,7 +1,7 @@
 //! The routes that a layer knows. A request refers to one of them, so it copies no label and writes no
 //! shared count.
 //!
-//! A route is listed once its first request has an outcome. Clients choose the method of a request and the
+//! A route is listed once its first request is answered or ends. Clients choose the method of a request and the
 //! path of a gRPC call, so only some routes can be listed for a mistake.
 
 use super::route::{Key, OTHER, Route, Stated, TimedRoute, UNREADY};
@@ -190,7 +190,7 @@ pub(super) enum RouteRef {
 }
 
 impl RouteRef {
-    /// Decides under which route the request is recorded, once its outcome is known.
+    /// Decides under which route the request is recorded, once its head is judged.
     #[inline]
     pub(super) fn settle(&mut self, outcome: Outcome) {
         if let RouteRef::Unlisted(route, routes) = self

@@ -113,6 +113,7 @@ impl Series {
         if let Some(judged) = &self.judged {
             keep_in_overflow(&judged.outcomes, &[0, 2]);
             keep_in_overflow(&judged.overdue, &[0]);
+            keep_in_overflow(&judged.streams, &[0, 2]);
         }
     }
 }
@@ -123,19 +124,20 @@ pub(super) struct JudgedSeries {
     pub(super) registry: WeakRegistry,
     pub(super) outcomes: FamilyOf<Counter, [String; 3]>,
     pub(super) overdue: FamilyOf<UpDownCounter, [String; 2]>,
+    pub(super) streams: FamilyOf<Counter, [String; 3]>,
 }
 
 impl JudgedSeries {
     pub(super) fn of_service(registry: &Registry) -> Result<JudgedSeries, Error> {
-        let HttpMetrics { outcomes, overdue, .. } =
+        let HttpMetrics { outcomes, overdue, streams, .. } =
             HttpMetrics::register_as(&giving_way(registry), "http_", raise_limit(registry))?;
-        Ok(JudgedSeries { registry: registry.downgrade(), outcomes, overdue })
+        Ok(JudgedSeries { registry: registry.downgrade(), outcomes, overdue, streams })
     }
 
     pub(super) fn of_event_store(registry: &Registry, prefix: &str) -> Result<JudgedSeries, Error> {
-        let RouteMetrics { outcomes, overdue, .. } =
+        let RouteMetrics { outcomes, overdue, streams, .. } =
             RouteMetrics::register_as(&giving_way(registry), prefix, raise_limit(registry))?;
-        Ok(JudgedSeries { registry: registry.downgrade(), outcomes, overdue })
+        Ok(JudgedSeries { registry: registry.downgrade(), outcomes, overdue, streams })
     }
 
     pub(super) fn of_control_plane(
@@ -143,9 +145,12 @@ impl JudgedSeries {
         prefix: &str,
     ) -> Result<JudgedSeries, Error> {
         let RouteMetrics {
-            control_plane_outcomes: outcomes, control_plane_overdue: overdue, ..
+            control_plane_outcomes: outcomes,
+            control_plane_overdue: overdue,
+            control_plane_streams: streams,
+            ..
         } = RouteMetrics::register_as(&giving_way(registry), prefix, raise_limit(registry))?;
-        Ok(JudgedSeries { registry: registry.downgrade(), outcomes, overdue })
+        Ok(JudgedSeries { registry: registry.downgrade(), outcomes, overdue, streams })
     }
 
     /// Gives a route its series, because a rule cannot see the increase that creates one.

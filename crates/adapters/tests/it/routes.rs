@@ -169,7 +169,7 @@ fn each_request_counts_as_its_client_experiences_it() {
                 (in_time, Fate::Status(503), "error"),
                 (in_time, Fate::Error, "error"),
                 (in_time, Fate::Panic, "error"),
-                (in_time, Fate::BrokenBody, "ok, then error"),
+                (in_time, Fate::BrokenBody, "error"),
                 (late, Fate::Status(503), "error"),
                 (late, Fate::Status(200), "late"),
                 (late, Fate::Status(204), "late"),
@@ -192,7 +192,7 @@ fn each_request_counts_as_its_client_experiences_it() {
                 for result in ["ok", "error", "late", "cancelled"] {
                     let labels = [("case", &*case), ("result", result)];
                     let count = snapshot.counter_with("http_route_outcomes_total", &labels);
-                    assert_eq!(count, Ok(u64::from(expected.contains(result))), "{labels:?}");
+                    assert_eq!(count, Ok(u64::from(expected == result)), "{labels:?}");
                 }
             }
         });
@@ -226,6 +226,62 @@ fn a_suffering_route_pages_beside_a_busy_one_and_says_how() {
                 });
             }
         }
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn broken_bodies_are_their_share_of_all_requests_and_open_streams() {
+    run_isolated(|| {
+        for (open, share) in [(0, "100%"), (3, "25%")] {
+            for page in ["HttpClientsUnserved", "HttpErrors", "ControlPlaneClientsUnserved"] {
+                with_process(|process| {
+                    let registry = &process.registry;
+                    let layer = match page {
+                        "HttpClientsUnserved" => HttpLayer::new(registry).unwrap(),
+                        "HttpErrors" => process.store_layer(),
+                        _ => HttpLayer::control_plane(
+                            &ControlPlaneMetrics::register(registry).unwrap(),
+                        ),
+                    };
+                    let get = |fate| Call::start(&layer, Method::GET, "/").meet(fate);
+                    let mut reading = Vec::new();
+                    let fired = process.run(TIME_TO_PAGE, |_| {
+                        get(Fate::BrokenBody);
+                        reading.extend((0..open).map(|_| get(Fate::EndlessBody)));
+                    });
+                    let text = format!("{share} of the recent requests to GET / were failing.");
+                    assert_eq!(fired, only(page, &text));
+                });
+            }
+        }
+    });
+}
+
+#[test]
+fn an_open_stream_is_an_answer_and_counts_once_at_its_end() {
+    run_isolated(|| {
+        with_process(|process| {
+            let layer = HttpLayer::new(&process.registry).unwrap();
+            let layer = layer.latency(Method::GET, "/", SECOND);
+            let get = |fate| Call::start(&layer, Method::GET, "/").meet(fate);
+            let mut reading = Vec::new();
+            // Each client hedges, and cancels two copies of its request.
+            let fired = process.run(TIME_TO_PAGE, |_| {
+                reading.extend([Fate::EndlessBody, Fate::Cancelled, Fate::Cancelled].map(get));
+            });
+            assert_eq!((fired, process.unchecked()), (Fired::new(), String::new()));
+            let counts = || {
+                let now = process.monitor.engine().refresh();
+                let streams = |it| now.counter_with("http_route_streams_total", &[("event", it)]);
+                let ok = now.counter_with("http_route_outcomes_total", &[("result", "ok")]);
+                [streams("opened"), streams("closed"), ok].map(Result::unwrap)
+            };
+            let all = u64::from(TIME_TO_PAGE);
+            assert_eq!(counts(), [all, 0, 0]);
+            drop(reading);
+            assert_eq!(counts(), [all; 3]);
+        });
     });
 }
 

@@ -30,7 +30,7 @@ fn a_stream_that_is_dropped_suffers_only_if_its_client_has_waited_in_vain() {
                 (open_stream(1), None, 10, "none"),
                 (Body::from("whole"), None, 1, "cancelled"),
                 (Body::from("whole"), Some(0), 1, "ok"),
-                (Body::from("whole"), Some(0), 10, "ok, then late"),
+                (Body::from("whole"), Some(0), 10, "late"),
                 (Body::from("whole"), Some(1), 10, "ok"),
             ];
             for (case, (upload, messages, seconds, expected)) in cases.into_iter().enumerate() {
@@ -57,11 +57,7 @@ fn a_stream_that_is_dropped_suffers_only_if_its_client_has_waited_in_vain() {
                 let count = |name, label| now.counter_with(name, &[("case", &*case), label]);
                 for result in ["ok", "error", "late", "cancelled"] {
                     let counted = count("http_route_outcomes_total", ("result", result));
-                    assert_eq!(
-                        counted,
-                        Ok(u64::from(expected.contains(result))),
-                        "{case} {result}"
-                    );
+                    assert_eq!(counted, Ok(u64::from(expected == result)), "{case} {result}");
                 }
                 let exceeded = count("http_grpc_responses_total", ("code", "DEADLINE_EXCEEDED"));
                 assert_eq!(exceeded.ok(), (seconds == 10).then_some(1), "{case}");
@@ -236,7 +232,7 @@ fn a_call_whose_input_is_read_elsewhere_hangs_once_its_client_has_spoken() {
                 (1, None, 1, "cancelled cancelled"),
                 (1, None, 10, "504 late"),
                 (0, None, 10, "504"),
-                (1, Some(0), 10, "504 ok late"),
+                (1, Some(0), 10, "504 late"),
                 (0, Some(0), 10, "504 ok"),
                 (1, Some(1), 10, "504 ok"),
                 // This client has not enforced its deadline.

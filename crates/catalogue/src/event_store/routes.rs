@@ -41,7 +41,7 @@ bundle! {
     pub struct RouteMetrics("allsource_", "Event store routes") {
         "Store":
         /// Requests by `result`: `ok`, `error`, `late` for the route's latency or a timeout, or `cancelled` before
-        /// that. A stream that fails after an `ok` counts again. Mistakes of clients are left out, or are `ignored` once the
+        /// that. Each counts once, and a good response when its body ends. Mistakes of clients are left out, or are `ignored` once the
         /// route has had a cancellation.
         pub outcomes: FamilyOf<Counter, [String; 3]> =
             "http_route_outcomes_total", keys(["method", "endpoint", "result"]), limit(OUTCOME_LIMIT)
@@ -49,6 +49,10 @@ bundle! {
         /// Requests that still have no response after their route's latency. A route without one has no series.
         pub overdue: FamilyOf<UpDownCounter, [String; 2]> = "http_route_requests_overdue", keys(["method", "endpoint"])
             => asks("On which endpoints do requests hang?"), titled("Overdue requests to the store");
+        /// Good responses whose body was not ready at once, by `event`: `opened` at its first wait, and `closed` at its end.
+        pub streams: FamilyOf<Counter, [String; 3]> =
+            "http_route_streams_total", keys(["method", "endpoint", "event"]), limit(OUTCOME_LIMIT)
+            => asks("Which endpoints stream their responses?"), titled("Streams of the store");
 
         "Control plane":
         /// Requests to the control plane by `result`, as for the store.
@@ -59,6 +63,10 @@ bundle! {
         pub control_plane_overdue: FamilyOf<UpDownCounter, [String; 2]> =
             "control_plane_http_route_requests_overdue", keys(["method", "endpoint"])
             => asks("On which endpoints do requests hang?"), titled("Overdue control plane requests");
+        /// Streamed responses of the control plane by `event`, as for the store.
+        pub control_plane_streams: FamilyOf<Counter, [String; 3]> =
+            "control_plane_http_route_streams_total", keys(["method", "endpoint", "event"]), limit(OUTCOME_LIMIT)
+            => asks("Which endpoints stream their responses?"), titled("Streams of the control plane");
     }
 }
 
@@ -72,6 +80,7 @@ pub(super) fn store() -> Service {
                 r#"allsource_http_requests_total{status!~"4.."}"#,
             ),
             stand_in: None,
+            streams: Some("allsource_http_route_streams_total"),
             failed: concat!(
                 r#"allsource_http_route_outcomes_total{result="error"} or "#,
                 r#"allsource_http_requests_total{status=~"5..|error|panicked"}"#,
@@ -114,6 +123,7 @@ pub(super) fn control_plane() -> Service {
                 r#"allsource_control_plane_http_requests_total{status!~"4.."}"#,
             ),
             stand_in: None,
+            streams: Some("allsource_control_plane_http_route_streams_total"),
             failed: concat!(
                 r#"allsource_control_plane_http_route_outcomes_total{result="error"} or "#,
                 r#"allsource_control_plane_http_requests_total{status=~"5..|error|panicked"}"#,

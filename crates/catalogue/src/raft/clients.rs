@@ -26,6 +26,7 @@ pub(crate) fn service() -> Service {
             stand_in: Some(
                 r#"label_replace(increase(raft_proposals_total{result="ok"}[15s]), "operation", "write", "", "")"#,
             ),
+            streams: None,
             failed: r#"raft_requests_total{result="error"}"#,
             late: Late::Expression(LATE_REQUESTS.to_owned()),
             // Overdue requests hang only if they are also older than the expected latency. The

@@ -326,11 +326,18 @@ pub fn record_all(registry: &Registry, recording: &mut Recording) {
         }
     );
     drive!(recording, registry, CanaryMetrics { requests, request_duration });
-    drive!(recording, registry, HttpMetrics { outcomes, overdue });
+    drive!(recording, registry, HttpMetrics { outcomes, overdue, streams });
     drive!(
         recording,
         registry,
-        RouteMetrics { outcomes, overdue, control_plane_outcomes, control_plane_overdue }
+        RouteMetrics {
+            outcomes,
+            overdue,
+            streams,
+            control_plane_outcomes,
+            control_plane_overdue,
+            control_plane_streams
+        }
     );
     drive!(
         recording,

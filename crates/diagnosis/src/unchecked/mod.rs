@@ -401,11 +401,14 @@ const GAPS: [Gap; 11] = [
                allsource_control_plane_http_route_*.",
     },
     Gap {
-        has: "(http_route_requests_overdue == 0 unless ignoring (result) http_route_outcomes_total > 0)
+        has: "(http_route_requests_overdue == 0 unless ignoring (result) http_route_outcomes_total > 0
+                unless ignoring (event) http_route_streams_total)
             or (allsource_http_route_requests_overdue == 0
-                unless ignoring (result) allsource_http_route_outcomes_total > 0)
+                unless ignoring (result) allsource_http_route_outcomes_total > 0
+                unless ignoring (event) allsource_http_route_streams_total)
             or (allsource_control_plane_http_route_requests_overdue == 0
-                unless ignoring (result) allsource_control_plane_http_route_outcomes_total > 0)",
+                unless ignoring (result) allsource_control_plane_http_route_outcomes_total > 0
+                unless ignoring (event) allsource_control_plane_http_route_streams_total)",
         lacks: None,
         service: "HTTP service",
         text: "a route has a latency, but no request has counted for it. If it has clients, their hangs \

@@ -203,12 +203,12 @@ fn axum_counts_what_its_clients_log() {
 
             let mut watching = send(address, "GET /watch", "\r\n").await;
             let mut breaking = send(address, "GET /broken", "\r\n").await;
-            for (socket, route) in [(&mut watching, "/watch"), (&mut breaking, "/broken")] {
+            for socket in [&mut watching, &mut breaking] {
                 assert_eq!(read_status(socket).await, 200);
-                log.add(route, "ok");
             }
             log.check(engine, 2).await;
             drop(watching);
+            log.add("/watch", "ok");
             WAITING.set(1);
             let mut rest = String::new();
             let _ = breaking.read_to_string(&mut rest).await;
@@ -323,12 +323,12 @@ async fn call_each_method(engine: &Engine, server: SocketAddr) {
 
     let mut chat = call(channel.clone(), "Chat", false, None).await.unwrap();
     assert_eq!(chat.message().await.unwrap(), Some(7));
-    log.add("/shop.Shop/Chat", "ok");
     log.check(engine, 1).await;
     for method in ["Upload", "Hang"] {
         tokio::spawn(call(channel.clone(), method, false, Some(1_000_000 * TIMEOUT)));
         handler_waits().await;
     }
+    log.add("/shop.Shop/Chat", "ok");
     log.add("/shop.Shop/Hang", "cancelled");
     relay.abort();
     log.check(engine, 0).await;

@@ -256,20 +256,20 @@ struct Entry {
 }
 
 impl Entry {
-    /// The results that the manual gives to this experience.
-    fn results(&self) -> &'static [&'static str] {
+    /// The result that the manual gives to this experience.
+    fn result(&self) -> Option<&'static str> {
         let is_late = self.took > LATENCY && self.habit != Habit::UploadsSlowly;
         match (is_stream(self.path), &*self.status) {
-            _ if self.habit == Habit::StallsUpload => &[],
-            (true, "200" | "cancelled") => &["ok"],
-            (true, "504") => &["ok", "late"],
-            (true, _) => &["ok", "error"],
-            (false, "502" | "503") => &["error"],
-            (false, _) if is_late => &["late"],
-            (false, "200") => &["ok"],
-            (false, "cancelled") => &["cancelled"],
+            _ if self.habit == Habit::StallsUpload => None,
+            (true, "200" | "cancelled") => Some("ok"),
+            (true, "504") => Some("late"),
+            (true, _) => Some("error"),
+            (false, "502" | "503") => Some("error"),
+            (false, _) if is_late => Some("late"),
+            (false, "200") => Some("ok"),
+            (false, "cancelled") => Some("cancelled"),
             // A mistake that middleware answers.
-            (false, "401") => &[],
+            (false, "401") => None,
             (false, status) => panic!("{} has ended with {status}", self.path),
         }
     }
@@ -433,7 +433,7 @@ fn compare(order: Order, engine: &Engine, entries: &[Entry]) {
     for entry in entries {
         add(&mut spans, &[entry.path], entry.took);
         let (mut route, mut status, took) = (entry.path, &*entry.status, entry.took);
-        let mut results = entry.results();
+        let mut result = entry.result();
         // The manual states what each of these orders cannot see.
         match order {
             Order::Innermost if status == "401" => continue,
@@ -442,13 +442,15 @@ fn compare(order: Order, engine: &Engine, entries: &[Entry]) {
                 route = "unmatched";
                 // That route has no latency.
                 if status == "200" {
-                    results = &["ok"];
+                    result = Some("ok");
                 }
             }
             _ => {}
         }
         add(&mut requests, &[route, status], took);
-        results.iter().for_each(|result| outcomes.add(route, result));
+        if let Some(result) = result {
+            outcomes.add(route, result);
+        }
     }
     let now = engine.refresh();
     let mut durations = recorded(&now, "http_request_duration_seconds", &[], &["route", "status"]);
