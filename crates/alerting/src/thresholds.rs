@@ -18,18 +18,15 @@ pub const MAX_ALERT_TIME: Duration = Duration::from_secs(24 * 3_600);
 /// into Prometheus. See `docs/monitoring/alerts.md` for details. The type can be deserialized with serde, and
 /// corresponds to the `[alerts]` section of a configuration file (feature `config`).
 ///
-/// `MetricsStale`, the alert of `stale_data`, also works on a Raft node that does not set
-/// `consensus`, because it then pages only if the series of both protocols are missing. To watch
-/// only HotStuff-2 where there are Raft nodes too, set `prefix` to `hotstuff_`.
-///
-/// The alerts read the `catalogue` series of a HotStuff-2 or Raft node, depending on
-/// [`consensus`](AlertConfig::consensus). They also read the machine's `node_cpu_usage`,
+/// The alerts read the `catalogue` series of HotStuff-2 and Raft nodes, or only those that
+/// [`consensus`](AlertConfig::consensus) selects. They also read the machine's `node_cpu_usage`,
 /// `node_memory_usage` and `node_disk_usage`, which are ratios from 0 to 1.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields, expecting = "a table of thresholds")]
 #[non_exhaustive]
 pub struct AlertConfig {
-    /// The consensus protocol whose series the alerts read: `hotstuff2` or `raft`.
+    /// The consensus protocol whose series the alerts read: `hotstuff2`, `raft`, or `any` to judge each
+    /// node by the series that it has.
     pub consensus: ConsensusKind,
     /// The name prefix of those series, if the application registered them with a prefix other than
     /// `hotstuff_` or `raft_`.
@@ -75,8 +72,11 @@ pub struct AlertConfig {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum ConsensusKind {
-    /// HotStuff-2, with series such as `hotstuff_blocks_committed_total`.
+    /// Whichever protocol each node has the series of. A node with both counts as HotStuff-2, because
+    /// a `Validator` also records into some series of Raft.
     #[default]
+    Any,
+    /// HotStuff-2, with series such as `hotstuff_blocks_committed_total`.
     Hotstuff2,
     /// Raft, with the series of `catalogue::raft`, such as `raft_commit_index`.
     Raft,
@@ -86,6 +86,7 @@ impl ConsensusKind {
     /// Returns the name that a configuration file uses.
     pub fn name(self) -> &'static str {
         match self {
+            ConsensusKind::Any => "any",
             ConsensusKind::Hotstuff2 => "hotstuff2",
             ConsensusKind::Raft => "raft",
         }
@@ -107,6 +108,7 @@ impl AlertConfig {
     /// which depends on the application.
     pub fn hotstuff2() -> AlertConfig {
         AlertConfig {
+            consensus: ConsensusKind::Hotstuff2,
             max_block_time: Some(Span::from_secs(2)),
             view_change_rate: Some(0.1),
             peer_disconnect_rate: Some(0.1),
@@ -159,15 +161,6 @@ impl AlertConfig {
     /// Returns the keys of the thresholds that are set.
     pub fn thresholds(&self) -> impl Iterator<Item = &'static str> {
         self.fields().into_iter().filter_map(|(key, threshold)| threshold.and(Some(key)))
-    }
-
-    /// The name prefix of the consensus series.
-    #[cfg(feature = "rules")]
-    pub(crate) fn prefix(&self) -> &str {
-        self.prefix.as_deref().unwrap_or(match self.consensus {
-            ConsensusKind::Hotstuff2 => "hotstuff_",
-            ConsensusKind::Raft => "raft_",
-        })
     }
 
     /// Validates the settings. The error has the key of the first invalid setting, and a

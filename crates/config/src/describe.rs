@@ -91,7 +91,7 @@ impl Config {
         let count = self.alerts.thresholds().count();
         let kind = self.alerts.consensus.name();
         let thresholds = if count == 1 { "threshold" } else { "thresholds" };
-        (count > 0).then(|| format!("alerts: {count} {thresholds}, for {kind}"))
+        (count > 0).then(|| format!("alerts: {count} {thresholds}, for {kind} consensus"))
     }
 
     fn process_line(&self) -> Option<String> {

@@ -1,7 +1,8 @@
 //! Turns the thresholds of an [`AlertConfig`] into alerts, and into the limits of the bundles' alerts.
 //!
 //! [`AlertConfig::limits`] says which alert of a bundle each threshold belongs to. The threshold's own
-//! alert is that declaration under its own name.
+//! alert is that declaration under its own name. Unless the operator selects a protocol, its condition is
+//! that of HotStuff-2 or that of Raft, because a rule file may be made before any series exists.
 
 use crate::rules::recipes::{Bound, Recipe, RecipeError, Span};
 use crate::rules::{Rule, RuleFile, visit};
@@ -50,7 +51,7 @@ impl AlertConfig {
     ///
     /// ```
     /// use tachometer::rules::recipes::{AlertConfig, Span};
-    /// let mut config = AlertConfig::default();
+    /// let mut config = AlertConfig::hotstuff2();
     /// config.max_block_time = Some(Span::from_secs(2));
     /// let file = config.rules()?;
     /// let rule = &file.groups()[0].rules()[0];
@@ -79,7 +80,7 @@ impl AlertConfig {
     /// Returns the same errors as [`AlertConfig::rules`].
     pub fn recipes(&self) -> Result<Vec<Recipe>, RecipeError> {
         self.check().map_err(|error| RecipeError::new("alerts", error))?;
-        let bundles = HotStuffMetrics::declarations_as(self.prefix());
+        let bundles = HotStuffMetrics::declarations_as(self.hotstuff_prefix());
         Ok(self.limits().map(|limit| self.recipe(&limit, &bundles)).collect())
     }
 
@@ -112,27 +113,20 @@ impl AlertConfig {
         })
     }
 
+    fn hotstuff_prefix(&self) -> &str {
+        self.prefix.as_deref().unwrap_or("hotstuff_")
+    }
+
+    fn raft_prefix(&self) -> &str {
+        self.prefix.as_deref().unwrap_or("raft_")
+    }
+
     fn recipe(&self, limit: &Limit, bundles: &[Bundle]) -> Recipe {
-        let (&Limit { name, value, .. }, prefix) = (limit, self.prefix());
-        let is_raft = self.consensus == ConsensusKind::Raft;
+        let &Limit { name, value, .. } = limit;
         match name {
             CPU => host_usage(name, value, "CPU"),
             MEMORY => host_usage(name, value, "memory"),
             DISK => host_usage(name, value, "disk"),
-            THROUGHPUT => {
-                // The `offset` operands make Prometheus wait for a full window too. The throughput is
-                // itself a rate over a minute.
-                let expression = match is_raft {
-                    true => {
-                        "rate($entries_committed_total[1m]) and $entries_committed_total offset 1m"
-                    }
-                    false => {
-                        "avg_over_time($transaction_throughput[1m]) and $transaction_throughput offset 2m"
-                    }
-                };
-                let expression = expression.replace('$', prefix);
-                Recipe::from(&THROUGHPUT_LOW.when_beyond(expression, Bound::Below(value)))
-            }
             STALE => self
                 .stale_recipe()
                 .severity(METRICS_STALE.severity)
@@ -140,9 +134,13 @@ impl AlertConfig {
                 .summary(METRICS_STALE.summary)
                 .action(METRICS_STALE.action),
             _ => {
-                let mut alerts = bundles.iter().flat_map(Bundle::alerts);
-                let declared = alerts.find(|alert| Some(alert.name) == limit.hotstuff);
-                Recipe::from(&self.derive(limit, declared.expect("the bundles have the alert")))
+                let hotstuff = self.for_hotstuff(limit, bundles);
+                let raft = self.for_raft(hotstuff.clone());
+                Recipe::from(&match (self.consensus, raft) {
+                    (ConsensusKind::Hotstuff2, _) | (_, None) => with_guard(hotstuff),
+                    (ConsensusKind::Raft, Some(raft)) => with_guard(raft),
+                    (ConsensusKind::Any, Some(raft)) => self.for_any(hotstuff, raft),
+                })
             }
         }
     }
@@ -150,44 +148,81 @@ impl AlertConfig {
     /// Returns the alert of `stale_data`, which fires when a series is missing.
     fn stale_recipe(&self) -> Recipe {
         let age = self.stale_data.map_or(Duration::ZERO, |age| age.0);
-        let raft = format!("{}commit_index", self.prefix.as_deref().unwrap_or("raft_"));
-        if self.consensus == ConsensusKind::Raft {
-            return Recipe::stale_data(STALE, raft, age);
+        let hotstuff = format!("{}committed_height", self.hotstuff_prefix());
+        let raft = format!("{}commit_index", self.raft_prefix());
+        match self.consensus {
+            ConsensusKind::Hotstuff2 => Recipe::stale_data(STALE, hotstuff, age),
+            ConsensusKind::Raft => Recipe::stale_data(STALE, raft, age),
+            ConsensusKind::Any => {
+                // `check` has ensured that `age` is whole milliseconds and at most a day.
+                let age = duration::format(age).unwrap_or_default();
+                let expression = format!(
+                    "absent_over_time({hotstuff}[{age}]) and absent_over_time({raft}[{age}])"
+                );
+                Recipe::condition(STALE, expression).description(format!(
+                    "Neither {hotstuff} nor {raft} has had a new sample for {age}, so other alerts \
+                     are based on old data."
+                ))
+            }
         }
-
-        // HotStuff-2 is also the default, so this may be a Raft node that does not set `consensus`.
-        let hotstuff = format!("{}committed_height", self.prefix());
-        // `check` has ensured that `age` is whole milliseconds and at most a day.
-        let age = duration::format(age).unwrap_or_default();
-        let expression =
-            format!("absent_over_time({hotstuff}[{age}]) and absent_over_time({raft}[{age}])");
-        Recipe::condition(STALE, expression).description(format!(
-            "Neither {hotstuff} nor {raft} has had a new sample for {age}, so other alerts are \
-                 based on old data."
-        ))
     }
 
-    /// Returns the `declared` alert with the name and the value of `limit`.
-    fn derive(&self, &Limit { name, value, .. }: &Limit, declared: &Alert) -> Alert {
-        let mut alert = declared.clone();
+    /// Returns the alert of `limit` for HotStuff-2.
+    fn for_hotstuff(&self, limit: &Limit, bundles: &[Bundle]) -> Alert {
+        let &Limit { name, value, .. } = limit;
+        if name == THROUGHPUT {
+            // The `offset` operand makes Prometheus wait for a full window too. The throughput is
+            // itself a rate over a minute.
+            let series = format!("{}transaction_throughput", self.hotstuff_prefix());
+            let expression = format!("avg_over_time({series}[1m]) and {series} offset 2m");
+            return THROUGHPUT_LOW.when_beyond(expression, Bound::Below(value));
+        }
+
+        let mut alerts = bundles.iter().flat_map(Bundle::alerts);
+        let declared = alerts.find(|alert| Some(alert.name) == limit.hotstuff);
+        let mut alert = declared.expect("the bundles have the alert").clone();
         alert.name = name;
         if let Some(severity) = derived(name).and_then(|derived| derived.severity) {
             alert.severity = severity;
         }
-        let expression = match (self.consensus, name, self.max_block_time) {
-            (ConsensusKind::Raft, ..) => for_raft(&mut alert).replace('$', self.prefix()),
-            (_, BLOCK_TIME, Some(Span(max))) => {
-                // `check` has ensured that `max` is whole milliseconds and at most a day.
-                let window = duration::format(MINUTE.max(max * 5)).unwrap_or_default();
-                let expression = declared.expression().replace("[1m]", &format!("[{window}]"));
-                expression.replace("offset 1m", &format!("offset {window}"))
+        let mut expression = alert.expression().to_owned();
+        if let (BLOCK_TIME, Some(Span(max))) = (name, self.max_block_time) {
+            // `check` has ensured that `max` is whole milliseconds and at most a day.
+            let window = duration::format(MINUTE.max(max * 5)).unwrap_or_default();
+            expression = expression.replace("[1m]", &format!("[{window}]"));
+            expression = expression.replace("offset 1m", &format!("offset {window}"));
+        }
+        alert.condition = Condition::Beyond { expression, bound: Bound::Above(value) };
+        alert
+    }
+
+    /// Adapts an alert for HotStuff-2 to Raft. Returns `None` if Raft has no such quantity.
+    fn for_raft(&self, mut alert: Alert) -> Option<Alert> {
+        let expression = adapt_to_raft(&mut alert)?.replace('$', self.raft_prefix());
+        alert.condition = Condition::Beyond { expression, bound: alert.bound()? };
+        Some(alert)
+    }
+
+    /// Joins the two alerts of a threshold. The texts for Raft fit both, except those of the block time.
+    fn for_any(&self, hotstuff: Alert, raft: Alert) -> Alert {
+        let mut alert = raft.clone();
+        if alert.name == BLOCK_TIME {
+            alert.description = "{{ if gt $value 1000000.0 }}No block has been committed for a minute or more.\
+                {{ else }}The mean time between blocks, or Raft's 99th percentile of commit latency, is \
+                {{ $value | humanizeDuration }}.{{ end }}";
+            alert.action = hotstuff.action;
+        }
+        let [hotstuff, raft] = [hotstuff, raft].map(with_guard).map(|alert| match alert.bound() {
+            Some(bound) => {
+                format!("({}) {} {}", alert.expression(), bound.operator(), bound.value())
             }
-            _ => declared.expression().to_owned(),
-        };
-        alert.condition = match guarded_comparison(&expression, value) {
-            Some(expression) => Condition::Any { expression },
-            None => Condition::Beyond { expression, bound: Bound::Above(value) },
-        };
+            None => alert.expression().to_owned(),
+        });
+        // A `Validator` has the series of a Raft node too, but leaves most of them at zero.
+        let validators = format!("{}blocks_committed_total", self.hotstuff_prefix());
+        let expression =
+            format!("({hotstuff}) or ({raft}) unless ignoring (peer, rpc, result) {validators}");
+        alert.condition = Condition::Any { expression };
         alert
     }
 
@@ -195,17 +230,30 @@ impl AlertConfig {
     /// of bundles with another prefix, stay as they are.
     #[doc(hidden)]
     pub fn move_limits(&self, files: &mut [RuleFile]) {
+        if self.consensus != ConsensusKind::Raft {
+            self.move_limits_of(files, self.hotstuff_prefix(), |limit| {
+                Some((limit.hotstuff?, 1.0))
+            });
+        }
+        if self.consensus != ConsensusKind::Hotstuff2 {
+            self.move_limits_of(files, self.raft_prefix(), |limit| limit.raft);
+        }
+    }
+
+    /// Moves the limits of one protocol. `target` returns a threshold's alert, and the factor for its unit.
+    fn move_limits_of(
+        &self,
+        files: &mut [RuleFile],
+        prefix: &str,
+        target: fn(&Limit) -> Option<(&'static str, f64)>,
+    ) {
         // The names of recorded series have a colon instead of the underscore.
-        let stem = self.prefix().trim_end_matches('_');
+        let stem = prefix.trim_end_matches('_');
         let groups = files.iter_mut().flat_map(|file| &mut file.groups);
         let rules = groups.filter(|it| it.is_from_bundle).flat_map(|it| &mut it.rules);
         for rule in rules.filter(|it| it.formatted.contains(stem) && !is_about_safety(&it.name)) {
-            for Limit { name, value, hotstuff, raft } in self.limits() {
-                let target = match self.consensus {
-                    ConsensusKind::Raft => raft,
-                    ConsensusKind::Hotstuff2 => hotstuff.map(|alert| (alert, 1.0)),
-                };
-                if let Some((_, factor)) = target.filter(|(alert, _)| *alert == rule.name) {
+            for limit @ Limit { name, value, .. } in self.limits() {
+                if let Some((_, factor)) = target(&limit).filter(|(alert, _)| *alert == rule.name) {
                     // The age has been adapted to the sampling interval, which it must exceed.
                     set_limit(
                         rule,
@@ -220,6 +268,16 @@ impl AlertConfig {
             }
         }
     }
+}
+
+/// Keeps the interpolation within a bucket from deciding an alert on a quantile.
+fn with_guard(mut alert: Alert) -> Alert {
+    if let Some(Bound::Above(limit)) = alert.bound()
+        && let Some(expression) = guarded_comparison(alert.expression(), limit)
+    {
+        alert.condition = Condition::Any { expression };
+    }
+    alert
 }
 
 /// Changes the number in the first comparison of `rule`.
@@ -252,8 +310,8 @@ fn widen(rule: &mut Rule, seconds: f64) {
 }
 
 /// Adapts the texts of a threshold's alert to Raft, and returns its expression, with `$` for the prefix.
-fn for_raft(alert: &mut Alert) -> String {
-    match alert.name {
+fn adapt_to_raft(alert: &mut Alert) -> Option<String> {
+    let expression = match alert.name {
         BLOCK_TIME => {
             alert.description = "The 99th percentile of commit latency is {{ $value | humanizeDuration }}.";
             alert.action = "Check for view changes, slow peers and slow disks.";
@@ -263,6 +321,7 @@ fn for_raft(alert: &mut Alert) -> String {
             alert.description = "{{ $value | printf \"%.3g\" }} view or leader changes per second over the last 5 minutes.";
             "rate($leader_changes_total[5m])".to_owned()
         }
+        THROUGHPUT => "rate($entries_committed_total[1m]) and $entries_committed_total offset 1m".to_owned(),
         DISCONNECTS => r#"sum without (rpc, error) (rate($rpc_errors_total{error=~"connection_refused|network"}[5m]))"#.to_owned(),
         LOSS => "sum without (rpc, result) (rate($rpc_requests_total{result=\"error\"}[1m])) \
                  / sum without (rpc, result) (rate($rpc_requests_total[1m]))"
@@ -274,8 +333,9 @@ fn for_raft(alert: &mut Alert) -> String {
             p99("$rpc_duration_seconds", r#"{rpc="append_entries"}"#)
         }
         TIMEOUTS => format!("round({})", events_in_5m(r#"$elections_total{result="lost"}"#)),
-        name => unreachable!("`check` rejects the threshold of {name} for Raft"),
-    }
+        _ => return None,
+    };
+    Some(expression)
 }
 
 /// Returns an expression for a histogram's 99th percentile over a minute. The first operand of `or`

@@ -119,11 +119,11 @@ groups:
       description: '{{ $value }} timeouts in the last 5 minutes.'
       summary: 'Repeated liveness timeouts'
   - alert: MetricsStale
-    expr: 'absent_over_time(hotstuff_committed_height[10s]) and absent_over_time(raft_commit_index[10s])'
+    expr: 'absent_over_time(hotstuff_committed_height[10s])'
     labels:
       component: metrics
       severity: critical
     annotations:
       action: 'Check that the process is running, and check tachometer_callback_panics_total.'
-      description: 'Neither hotstuff_committed_height nor raft_commit_index has had a new sample for 10s, so other alerts are based on old data.'
+      description: 'hotstuff_committed_height has had no new sample for 10s, so other alerts are based on old data.'
       summary: 'The metrics are stale'

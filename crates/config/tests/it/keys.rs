@@ -150,7 +150,7 @@ fn alert_thresholds_are_read_and_checked() {
             "consensus = \"raft\"\nsafety_violations = 0",
             "`alerts.safety_violations`: Raft has no metric for this threshold",
         ),
-        ("consensus = \"paxos\"", "expected `hotstuff2` or `raft`"),
+        ("consensus = \"paxos\"", "expected one of `any`, `hotstuff2`, `raft`"),
         ("cpu_usage = 0.9", "unknown field `cpu_usage`"),
         ("safety_violations = -1", "invalid value: integer `-1`"),
     ];
@@ -257,8 +257,9 @@ fn listed_rule_files_are_read_and_checked() {
     let directory = std::env::temp_dir().join(format!("tachometer-rules-{}", std::process::id()));
     std::fs::create_dir_all(&directory).unwrap();
     let (file, rules) = (directory.join("engine.toml"), directory.join("rules.yml"));
+    let address = test_support::loopback::refusing_address();
     let text = format!(
-        "[rules]\nfiles = [{rules:?}]\n[notify.a]\ntype = \"alertmanager\"\nurls = [\"http://127.0.0.1:1\"]\n"
+        "[rules]\nfiles = [{rules:?}]\n[notify.a]\ntype = \"alertmanager\"\nurls = [\"http://{address}\"]\n"
     );
     std::fs::write(&file, &text).unwrap();
     let error = Config::check_file(&file).unwrap_err();

@@ -154,9 +154,9 @@ fn a_threshold_moves_the_limit_of_its_alert_and_leaves_safety_alone() {
     advance(&monitor, &clock, 3);
     assert_eq!(firing(&monitor), ["HotStuffSafetyViolation"]);
     let own = expressions(&monitor, "ConsensusBlockTimeHigh");
-    assert_eq!(expressions(&monitor, "HotStuffBlockTimeHigh"), own[..1]);
+    assert!(own[0].contains(&expressions(&monitor, "HotStuffBlockTimeHigh")[0]), "{own:?}");
 
-    let text = "[alerts]\nconsensus = 'raft'\nmax_block_time = '7s'\n\
+    let text = "[alerts]\nmax_block_time = '7s'\n\
                 view_change_rate = 0.5\nmessage_loss_rate = 0.75\nnetwork_latency = '9s'\nstale_data = '77s'";
     let registry = Registry::new();
     let _bundles = (RaftMetrics::register(&registry), RaftConditionMetrics::register(&registry));

@@ -31,17 +31,23 @@ fn raft() -> AlertConfig {
     config
 }
 
+/// Returns `config` without a choice of the protocol.
+fn for_any(mut config: AlertConfig) -> AlertConfig {
+    config.consensus = ConsensusKind::default();
+    config
+}
+
 #[test]
 #[ignore = "needs promtool"]
 fn promtool_accepts_the_generated_rules() {
-    for config in [hotstuff2(), raft(), AlertConfig::default()] {
+    for config in [hotstuff2(), raft(), for_any(hotstuff2()), AlertConfig::default()] {
         assert_eq!(oracle::check(&config.rules().unwrap().to_yaml()), Ok(()));
     }
 }
 
 #[test]
 fn the_generated_rules_round_trip() {
-    for config in [hotstuff2(), raft(), AlertConfig::default()] {
+    for config in [hotstuff2(), raft(), for_any(hotstuff2()), AlertConfig::default()] {
         let file = config.rules().unwrap();
         let yaml = file.to_yaml();
         let read = RuleFile::parse("alerts.yml", &yaml).unwrap();
@@ -84,7 +90,7 @@ fn a_custom_prefix_is_used_and_an_invalid_one_is_rejected() {
 
 #[test]
 fn a_longer_block_time_gets_a_longer_window() {
-    let mut config = AlertConfig::default();
+    let mut config = AlertConfig::hotstuff2();
     config.max_block_time = Some(Span::from_secs(60));
     let rules = config.rules().unwrap();
     let text = rules.groups()[0].rules()[0].query().text();
@@ -196,9 +202,15 @@ const FAULT_SECONDS: std::ops::Range<i64> = 300..420;
 #[test]
 #[ignore = "slow"]
 fn each_alert_fires_on_its_fault_and_resolves() {
+    for config in [hotstuff2(), for_any(hotstuff2())] {
+        inject_hotstuff_faults(&config);
+    }
+}
+
+fn inject_hotstuff_faults(config: &AlertConfig) {
     let registry = Registry::new();
     let node = Node::new(&registry);
-    let mut lab = Lab::new(&registry, hotstuff2().rules().unwrap());
+    let mut lab = Lab::new(&registry, config.rules().unwrap());
     for second in 0..1_000 {
         if second == FAULT_SECONDS.start {
             assert_eq!(lab.incidents, [], "nothing is wrong before the fault");
@@ -241,10 +253,16 @@ fn each_alert_fires_on_its_fault_and_resolves() {
 #[test]
 #[ignore = "slow"]
 fn raft_alerts_fire_on_their_faults() {
+    for config in [raft(), for_any(raft())] {
+        inject_raft_faults(&config);
+    }
+}
+
+fn inject_raft_faults(config: &AlertConfig) {
     let registry = Registry::new();
     let raft = RaftMetrics::register(&registry).unwrap();
     let peer = raft.peer("2");
-    let mut lab = Lab::new(&registry, self::raft().rules().unwrap());
+    let mut lab = Lab::new(&registry, config.rules().unwrap());
     let mut committed = 0.0;
     for second in 0..540 {
         if second == FAULT_SECONDS.start {
@@ -287,6 +305,22 @@ fn raft_alerts_fire_on_their_faults() {
     assert!(resolved.is_some_and(|at| at < FAULT_SECONDS.end + 60), "{resolved:?}");
     let loss = lab.incident("NetworkMessageLoss", "peer=2");
     assert!(loss.1.is_some(), "{loss:?}");
+}
+
+#[test]
+fn by_default_a_threshold_judges_a_raft_node_but_not_the_raft_series_of_a_validator() {
+    let registry = Registry::new();
+    let [node, validator] = ["a", "b"].map(|id| registry.scope([("replica", id)]).unwrap());
+    let _series = [&node, &validator].map(|scope| RaftMetrics::register(scope).unwrap());
+    let _blocks = validator.counter("hotstuff_blocks_committed_total", "Blocks.").unwrap();
+    let mut config = AlertConfig::default();
+    config.min_throughput = Some(100.0);
+    let mut lab = Lab::new(&registry, config.rules().unwrap());
+    for _ in 0..170 {
+        lab.step();
+    }
+    lab.incident("ConsensusThroughputLow", "replica=a");
+    assert_eq!(lab.incidents.len(), 1, "{:#?}", lab.incidents);
 }
 
 #[test]
