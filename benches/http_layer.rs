@@ -1,22 +1,18 @@
 //! What the HTTP layer adds to a request, against a hand-written middleware on the `prometheus` crate:
 //! `cargo bench --bench http_layer`.
 //!
-//! The cases take turns in short bursts. A burst counts only if its threads ran together without a pause,
-//! so the result does not need an idle machine.
+//! A layer adds the difference between its time and that of the row "no layer".
 
 use axum::{Router, body::Body, extract::MatchedPath, routing::get};
+use bench_harness::{CountingAllocator, Place, Tables, Worker, on_threads, threads_column};
 use http::{Method, Request, Response};
 use prometheus::{HistogramOpts, HistogramVec, IntCounterVec, IntGauge, Opts};
 use std::convert::Infallible;
 use std::hint::black_box;
 use std::pin::{Pin, pin};
-use std::sync::Barrier;
-use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::task::{Context, Poll, Waker, ready};
 use std::time::{Duration, Instant};
 use tachometer::{Engine, Registry, facade::tower::HttpLayer};
-use test_support::counting::{CountingAllocator, allocations};
-use test_support::process::thread_time;
 use tower::layer::{layer_fn, util::Identity};
 use tower::{Layer as _, Service};
 
@@ -25,13 +21,6 @@ static ALLOCATOR: CountingAllocator = CountingAllocator;
 
 const ROUTE: &str = "/api/v1/users/{id}";
 const RIVAL: &str = "prometheus by hand";
-const ROUNDS: usize = 300;
-const BURST: Duration = Duration::from_micros(300);
-/// How long a thread may have been paused in a burst, and how far apart the threads may have begun it.
-const MAX_PAUSE: Duration = Duration::from_micros(5);
-const MAX_OFFSET: Duration = Duration::from_micros(20);
-/// How long a thread spins for the others.
-const PATIENCE: Duration = Duration::from_millis(2);
 
 /// The three metrics that such a middleware has. It knows no outcomes, bodies or cancellations.
 struct ByHand {
@@ -141,73 +130,26 @@ fn in_axum(add_layer: impl FnOnce(Router) -> Router) -> Step {
     })
 }
 
-/// One thread's cases. The first is the baseline.
-type Cases = Vec<(&'static str, Step)>;
+/// The name of a row, and a function that gives a thread its step.
+type Case<'a> = (&'a str, &'a (dyn Fn() -> Step + Sync));
 
-/// Returns when the burst began, and the nanoseconds of a step unless the thread was paused.
-fn burst(step: &mut Step) -> (Instant, Option<f64>) {
-    let (cpu, began, mut count) = (thread_time(), Instant::now(), 0);
-    while began.elapsed() < BURST {
-        (0..32).for_each(|_| step());
-        count += 32;
-    }
-    let wall = began.elapsed();
-    let is_clean = thread_time() - cpu + MAX_PAUSE > wall;
-    (began, is_clean.then(|| wall.as_nanos() as f64 / f64::from(count)))
-}
-
-fn measure(title: &str, threads: usize, cases: &(impl Fn() -> Cases + Sync)) {
-    let (barrier, arrived) = (Barrier::new(threads), AtomicUsize::new(0));
-    let run = || {
-        let (mut cases, mut bursts) = (cases(), Vec::new());
-        for _ in 0..ROUNDS {
-            for (_, step) in &mut cases {
-                barrier.wait();
-                (0..30).for_each(|_| step());
-                arrived.fetch_add(1, SeqCst);
-                let (expected, since) = ((bursts.len() + 1) * threads, Instant::now());
-                while arrived.load(SeqCst) < expected && since.elapsed() < PATIENCE {}
-                bursts.push(burst(step));
-            }
+fn measure(tables: &mut Tables, service: &str, cases: &[Case<'_>]) {
+    for count in [1, 2] {
+        let column = &format!("{service}, {}", threads_column(count));
+        for (row, new_step) in cases {
+            let work = |worker: &Worker| {
+                let mut step = new_step();
+                worker.serve(|_| step());
+            };
+            on_threads(count, work, |threads| {
+                tables.time(Place { table: "A request", row, column }, |calls| threads.time(calls));
+            });
         }
-        bursts
-    };
-    let all = std::thread::scope(|scope| {
-        let handles = Vec::from_iter((0..threads).map(|_| scope.spawn(run)));
-        Vec::from_iter(handles.into_iter().map(|handle| handle.join().expect("no panic")))
-    });
-    let mean_of_turn = |turn: usize| {
-        let first = all.iter().map(|bursts| bursts[turn].0).min()?;
-        let mut sum = 0.0;
-        for (began, ns) in all.iter().map(|bursts| bursts[turn]) {
-            sum += ns.filter(|_| began - first < MAX_OFFSET)?;
-        }
-        Some(sum / threads as f64)
-    };
-
-    let mut cases = cases();
-    let mut medians = Vec::new();
-    for case in 0..cases.len() {
-        let turns = (case..all[0].len()).step_by(cases.len());
-        let mut times = Vec::from_iter(turns.filter_map(mean_of_turn));
-        times.sort_by(f64::total_cmp);
-        medians.push((times.get(times.len() / 2).copied().unwrap_or(f64::NAN), times.len()));
-    }
-    let rival = cases.iter().position(|(name, _)| *name == RIVAL).expect("a rival");
-    let bare = medians[0].0;
-    println!("\n{title}, threads: {threads}");
-    println!("{:28}      ns   added   ratio  allocations added  bursts", "");
-    let mut bare_allocations = None;
-    for ((name, step), (ns, bursts)) in cases.iter_mut().zip(&medians) {
-        (0..100).for_each(|_| step());
-        let count = allocations(step);
-        let count = count - *bare_allocations.get_or_insert(count);
-        let (added, ratio) = (ns - bare, (ns - bare) / (medians[rival].0 - bare));
-        println!("{name:28}{ns:8.0}{added:8.0}{ratio:8.2}{count:19}{bursts:8}");
     }
 }
 
-fn main() -> Result<(), Box<dyn std::error::Error>> {
+fn main() -> bench_harness::Result {
+    let mut tables = Tables::from_args();
     let registry = Registry::new();
     let _engine = Engine::builder().registry(&registry).start()?;
     let layer = HttpLayer::new(&registry)?;
@@ -222,27 +164,22 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     }));
 
     let request = || Request::new(());
-    let of_empty_service = || {
-        vec![
-            ("no layer", drive(empty(), request)),
-            (RIVAL, drive(ByHandService(empty(), by_hand), request)),
-            ("HttpLayer", drive(layer.layer(empty()), request)),
-            ("HttpLayer with a latency", drive(timed.layer(empty()), request)),
-        ]
-    };
-    let of_axum = || {
-        let rival = layer_fn(move |inner| ByHandService(inner, by_hand));
-        vec![
-            ("no layer", in_axum(|router| router)),
-            ("a layer that does nothing", in_axum(|router| router.layer(Identity::new()))),
-            (RIVAL, in_axum(|router| router.layer(rival))),
-            ("HttpLayer", in_axum(|router| router.layer(layer.clone()))),
-            ("HttpLayer with a latency", in_axum(|router| router.layer(timed.clone()))),
-        ]
-    };
-    for threads in [1, 2] {
-        measure("An empty service", threads, &of_empty_service);
-        measure("axum", threads, &of_axum);
-    }
+    let of_empty_service: [Case<'_>; 4] = [
+        ("no layer", &|| drive(empty(), request)),
+        (RIVAL, &|| drive(ByHandService(empty(), by_hand), request)),
+        ("HttpLayer", &|| drive(layer.layer(empty()), request)),
+        ("HttpLayer with a latency", &|| drive(timed.layer(empty()), request)),
+    ];
+    measure(&mut tables, "empty service", &of_empty_service);
+    let rival = layer_fn(move |inner| ByHandService(inner, by_hand));
+    let of_axum: [Case<'_>; 5] = [
+        ("no layer", &|| in_axum(|router| router)),
+        ("a layer that does nothing", &|| in_axum(|router| router.layer(Identity::new()))),
+        (RIVAL, &|| in_axum(|router| router.layer(rival))),
+        ("HttpLayer", &|| in_axum(|router| router.layer(layer.clone()))),
+        ("HttpLayer with a latency", &|| in_axum(|router| router.layer(timed.clone()))),
+    ];
+    measure(&mut tables, "axum", &of_axum);
+    print!("{tables}");
     Ok(())
 }

@@ -6,24 +6,46 @@
 //! workload itself. An argument multiplies the number of series or threads:
 //! `cargo bench --bench lifecycle -- 10`.
 
-use bench_workloads::fresh;
-use bench_workloads::system::Usage;
+use bench_harness::fresh::Comparison;
+use bench_harness::system::Usage;
 use std::hint::black_box;
 use std::time::Duration;
-use std::{env, io, thread};
+use std::{env, thread};
 use tachometer::{Buckets, Counter, Encoder, Engine, FamilyOf, Registry, TextEncoder, Timing};
 
-const SCENES: [&str; 4] = ["counters", "histograms", "peers", "threads"];
-const LIBRARIES: [&str; 3] = ["nothing", "prometheus", "tachometer"];
+const SCENES: [(&str, Scene); 4] = [
+    ("counters", Scene::Counters),
+    ("histograms", Scene::Histograms),
+    ("peers", Scene::Peers),
+    ("threads", Scene::Threads),
+];
+const LIBRARIES: [(&str, Start); 3] = [
+    ("nothing", || Box::new(Nothing)),
+    ("prometheus", || Box::new(Prometheus::new().expect("valid metrics"))),
+    ("tachometer", || Box::new(Tachometer::new().expect("valid metrics"))),
+];
 const ROUNDS: usize = 5;
+/// The limit of each family, which allows a scale of 100.
+const SERIES_LIMIT: usize = 10_000_000;
 const PAUSE: Duration = Duration::from_millis(100);
+
+#[derive(Clone, Copy)]
+enum Scene {
+    Counters,
+    Histograms,
+    Peers,
+    Threads,
+}
+
+type Start = fn() -> Box<dyn Metrics>;
 
 /// A counter and a histogram with eleven bounds, each with a series for every peer.
 trait Metrics: Sync {
     fn count(&self, peer: &str);
     fn time(&self, peer: &str, duration: Duration);
     fn remove(&self, peer: &str);
-    fn scrape(&self) -> Vec<u8>;
+    /// Returns `None` if nothing is recorded.
+    fn scrape(&self) -> Option<Vec<u8>>;
 }
 
 struct Nothing;
@@ -38,8 +60,8 @@ impl Metrics for Nothing {
     fn remove(&self, peer: &str) {
         black_box(peer);
     }
-    fn scrape(&self) -> Vec<u8> {
-        Vec::new()
+    fn scrape(&self) -> Option<Vec<u8>> {
+        None
     }
 }
 
@@ -69,9 +91,9 @@ impl Metrics for Prometheus {
         _ = self.calls.remove_label_values(&[peer]);
         _ = self.durations.remove_label_values(&[peer]);
     }
-    fn scrape(&self) -> Vec<u8> {
+    fn scrape(&self) -> Option<Vec<u8>> {
         let text = prometheus::TextEncoder::new().encode_to_string(&prometheus::gather());
-        text.expect("the metrics are valid").into_bytes()
+        Some(text.expect("the metrics are valid").into_bytes())
     }
 }
 
@@ -84,7 +106,7 @@ struct Tachometer {
 impl Tachometer {
     fn new() -> Result<Self, tachometer::Error> {
         let metric =
-            |name| Registry::global().metric(name, "Calls.").keys(["peer"]).limit(1_000_000);
+            |name| Registry::global().metric(name, "Calls.").keys(["peer"]).limit(SERIES_LIMIT);
         let bounds = Buckets::Fixed(Buckets::PROMETHEUS);
         Ok(Tachometer {
             engine: Engine::builder().start()?,
@@ -105,8 +127,8 @@ impl Metrics for Tachometer {
         self.calls.remove(peer);
         self.durations.remove(peer);
     }
-    fn scrape(&self) -> Vec<u8> {
-        TextEncoder::new().to_vec(&self.engine.refresh())
+    fn scrape(&self) -> Option<Vec<u8>> {
+        Some(TextEncoder::new().to_vec(&self.engine.refresh()))
     }
 }
 
@@ -120,20 +142,25 @@ fn duration(call: usize) -> Duration {
     Duration::from_micros(20) * (1 + call as u32 * 61 % 100).pow(2)
 }
 
-fn play(scene: &str, scale: usize, metrics: &dyn Metrics) {
+/// Returns the number of series that are left.
+fn play(scene: Scene, scale: usize, metrics: &dyn Metrics) -> usize {
     let call = |peer: &str, number| {
         metrics.count(peer);
         metrics.time(peer, duration(number));
     };
     match scene {
-        "counters" => (0..100_000 * scale).for_each(|peer| metrics.count(&address(peer))),
-        "histograms" => {
+        Scene::Counters => {
+            (0..100_000 * scale).for_each(|peer| metrics.count(&address(peer)));
+            100_000 * scale
+        }
+        Scene::Histograms => {
             for number in 0..100_000 * scale {
                 metrics.time(&address(number % (10_000 * scale)), duration(number / 7));
             }
+            10_000 * scale
         }
         // A hundred peers exist at a time, and 15,000 come and go within three seconds.
-        "peers" => {
+        Scene::Peers => {
             for peer in 0..15_000 * scale {
                 call(&address(peer + 100), peer);
                 metrics.remove(&address(peer));
@@ -141,9 +168,10 @@ fn play(scene: &str, scale: usize, metrics: &dyn Metrics) {
                     thread::sleep(PAUSE);
                 }
             }
+            2 * 100
         }
         // Each thread makes 3,000 calls to 200 peers within three seconds.
-        _ => thread::scope(|scope| {
+        Scene::Threads => thread::scope(|scope| {
             for thread in 0..128 * scale {
                 scope.spawn(move || {
                     let peers = Vec::from_iter((0..200).map(address));
@@ -155,42 +183,34 @@ fn play(scene: &str, scale: usize, metrics: &dyn Metrics) {
                     }
                 });
             }
+            2 * 200
         }),
     }
-    black_box(metrics.scrape());
 }
 
-fn main() -> io::Result<()> {
-    let scale = env::args().find_map(|argument| argument.parse().ok()).unwrap_or(1);
-    if let Some(case) = fresh::case() {
-        let (scene, library) = case.split_once('/').expect("the parent has joined them");
-        // The process ends without dropping the metrics, as a server does.
-        let metrics: &dyn Metrics = match library {
-            "prometheus" => Box::leak(Box::new(Prometheus::new().map_err(io::Error::other)?)),
-            "tachometer" => Box::leak(Box::new(Tachometer::new().map_err(io::Error::other)?)),
-            _ => &Nothing,
-        };
-        play(scene, scale, metrics);
-        let usage = Usage::of_process();
-        print!("{:.0} {}", usage.cpu_seconds * 1e3, usage.peak_resident_kib);
-        return Ok(());
+/// Returns the CPU time in milliseconds and the peak memory in MiB.
+///
+/// # Panics
+///
+/// If the scrape lacks a series, because a library that refuses some would seem cheaper.
+fn measure(scene: Scene, scale: usize, start: Start) -> [f64; 2] {
+    // The process ends without dropping the metrics, as a server does.
+    let metrics = Box::leak(start());
+    let expected = play(scene, scale, metrics);
+    let scrape = metrics.scrape();
+    let usage = Usage::of_process();
+    if let Some(scrape) = scrape {
+        let prefixes = [&b"calls_total{peer="[..], b"call_seconds_count{peer="];
+        let lines = scrape.split(|byte| *byte == b'\n');
+        let series = lines.filter(|line| prefixes.iter().any(|it| line.starts_with(it))).count();
+        assert!(series >= expected, "the scrape has {series} of {expected} series");
     }
+    [usage.cpu_seconds * 1e3, usage.peak_resident_kib as f64 / 1024.0]
+}
 
-    println!("{:12}{:12}{:>8}{:>10}", "scene", "library", "cpu_ms", "peak_MiB");
-    for scene in SCENES {
-        let mut figures = LIBRARIES.map(|_| [Vec::new(), Vec::new()]);
-        for _ in 0..ROUNDS {
-            for (library, columns) in LIBRARIES.iter().zip(&mut figures) {
-                let output = fresh::output(&format!("{scene}/{library}"))?;
-                for (column, figure) in columns.iter_mut().zip(output.split(' ')) {
-                    column.push(figure.parse::<u32>().map_err(io::Error::other)?);
-                }
-            }
-        }
-        for (library, columns) in LIBRARIES.iter().zip(figures) {
-            let [cpu_ms, kib] = columns.map(|mut column| *column.select_nth_unstable(ROUNDS / 2).1);
-            println!("{scene:12}{library:12}{cpu_ms:8}{:10.1}", f64::from(kib) / 1024.0);
-        }
-    }
-    Ok(())
+fn main() -> bench_harness::Result {
+    let scale = env::args().find_map(|argument| argument.parse().ok()).unwrap_or(1);
+    let columns = [("cpu_ms", 0), ("peak_MiB", 1)];
+    Comparison { columns, scenarios: &SCENES, libraries: &LIBRARIES, rounds: ROUNDS }
+        .run(|scene, start| Some(measure(scene, scale, start)))
 }

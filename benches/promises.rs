@@ -1,78 +1,56 @@
-//! Costs that no other benchmark measures: snapshots of a million series, scrapes of 100,000,
-//! `/metrics/aggregated`, memory per Raft group and per thread, memory growth, and alert latency.
+//! Costs that no other benchmark measures: `cargo bench --bench promises`.
 //!
-//! `cargo bench --bench promises` runs each case in a
-//! fresh process. Name cases after `--` to run only those.
+//! Criterion times snapshots of a million series, `/metrics/aggregated` and the way of an alert. The
+//! first scrape of 100,000 series, the memory per thread and the growth of memory are each measured
+//! in a fresh process.
 
-use bench_workloads::application::XorShift;
-use bench_workloads::fresh::{self, resident_bytes};
-use bench_workloads::scrape::{ChangedShare, Scrapes, Series};
+use bench_harness::system::resident_bytes;
+use bench_harness::{CountingAllocator, Place, Result, Sample, Tables, XorShift, fresh, median};
 use std::hint::black_box;
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::sync::{Arc, Barrier, mpsc};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use tachometer::catalogue::raft::{Outcome, PeerMetrics, RaftMetrics, Rpc};
 use tachometer::notify::{Notifier, Webhook};
 use tachometer::query::Settings;
 use tachometer::rules::{RuleFile, RuleManager};
 use tachometer::{
-    Counter, Encoder, Engine, Gauge, Histogram, History, Listener, ManualClock, OpenMetricsEncoder,
-    ProtobufEncoder, Registry, TextEncoder, Unit,
+    Counter, Engine, Gauge, Histogram, History, Listener, ManualClock, Registry, TextEncoder, Unit,
 };
 
-type BenchResult<T> = Result<T, Box<dyn std::error::Error>>;
+#[global_allocator]
+static ALLOCATOR: CountingAllocator = CountingAllocator;
 
-/// The name of a case, and the function that runs it.
-type Case = (&'static str, fn() -> BenchResult<()>);
+/// The name of a case that needs a fresh process, and the function that runs it.
+type Case = (&'static str, fn() -> Result);
 
-const CASES: [Case; 10] = [
-    ("cuts", snapshot_million_series),
-    ("scrapes", scrape_100_000_series),
-    ("aggregated-15", || aggregated_endpoint(15)),
-    ("aggregated-1000", || aggregated_endpoint(1_000)),
-    ("raft-groups", || raft_group_memory(1)),
-    ("raft-groups-steady", || raft_group_memory(4)),
+const FRESH_CASES: [Case; 4] = [
+    ("first-scrape", first_scrape),
     ("threads-64", || many_threads(64)),
     ("threads-512", || many_threads(512)),
     ("events", memory_growth),
-    ("alerts", alert_latency),
 ];
 
-fn main() -> BenchResult<()> {
+fn main() -> Result {
     if let Some(name) = fresh::case() {
-        let Some((_, run)) = CASES.iter().find(|case| case.0 == name) else {
-            let names: Vec<_> = CASES.iter().map(|case| case.0).collect();
-            return Err(format!("unknown case {name}; choose from {}", names.join(", ")).into());
-        };
-        return run();
+        return FRESH_CASES.iter().find(|case| case.0 == name).ok_or("no such case")?.1();
     }
-    let mut names: Vec<String> = std::env::args().skip(1).filter(|a| !a.starts_with('-')).collect();
-    if names.is_empty() {
-        names.extend(CASES.map(|case| case.0.to_owned()));
-    }
-    for name in &names {
-        fresh::run(name)?;
-    }
-    Ok(())
+    let mut tables = Tables::from_args();
+    aggregated_endpoint(&mut tables)?;
+    alert_latency(&mut tables)?;
+    snapshot_million_series(&mut tables)?;
+    println!("{tables}");
+    FRESH_CASES.iter().try_for_each(|(name, _)| fresh::run(name))
 }
 
-/// Returns the median and maximum time of `runs` calls.
-fn time_calls(runs: usize, mut run: impl FnMut()) -> (Duration, Duration) {
-    median_and_max((0..runs).map(|_| {
-        let start = Instant::now();
-        run();
-        start.elapsed()
-    }))
+/// Has criterion time `call`, which measures one call and does its own preparation.
+fn time(tables: &mut Tables, row: &str, mut call: impl FnMut() -> Sample) {
+    let place = Place { table: "Snapshots, queries and alerts", row, column: "time" };
+    tables.time(place, |calls| (0..calls).map(|_| call()).sum());
 }
 
-fn median_and_max(times: impl Iterator<Item = Duration>) -> (Duration, Duration) {
-    let mut times: Vec<Duration> = times.collect();
-    times.sort();
-    (times[times.len() / 2], times[times.len() - 1])
-}
-
-fn manual_engine(registry: &Registry) -> BenchResult<(Engine, ManualClock)> {
+fn manual_engine(registry: &Registry) -> Result<(Engine, ManualClock)> {
     let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
     let engine = Engine::builder().registry(registry).manual(&clock).own_metrics(false).start()?;
     Ok((engine, clock))
@@ -80,7 +58,7 @@ fn manual_engine(registry: &Registry) -> BenchResult<(Engine, ManualClock)> {
 
 /// Times snapshots of a million counters, with different fractions of them updated between
 /// snapshots.
-fn snapshot_million_series() -> BenchResult<()> {
+fn snapshot_million_series(tables: &mut Tables) -> Result {
     const SERIES: usize = 1_000_000;
     let registry = Registry::new();
     let counter = |index: usize| {
@@ -89,76 +67,52 @@ fn snapshot_million_series() -> BenchResult<()> {
     };
     let counters = (0..SERIES).map(counter).collect::<Result<Vec<_>, _>>()?;
     let (engine, _clock) = manual_engine(&registry)?;
-    let measure_snapshots = |description: &str, record: &mut dyn FnMut()| {
-        let mut times: Vec<Duration> = (0..41)
-            .map(|_| {
-                record();
-                time_calls(1, || drop(engine.refresh())).0
-            })
-            .collect();
-        times.sort();
-        println!(
-            "cut of {SERIES} series, {description:<22} median {:?}, least {:?}",
-            times[20], times[0]
-        );
+    // The first snapshot computes the order of the series, which later snapshots reuse.
+    engine.refresh();
+    let mut measure = |changed: &str, record: &mut dyn FnMut()| {
+        time(tables, &format!("snapshot of a million counters, {changed} changed"), || {
+            record();
+            Sample::of(|| drop(engine.refresh()))
+        });
     };
-    let mut random = 1_u64;
-    for _ in 0..3 {
-        measure_snapshots("all recorded in:", &mut || counters.iter().for_each(Counter::inc));
-        measure_snapshots("1 % of neighbours:", &mut || {
-            counters[SERIES / 2..][..SERIES / 100].iter().for_each(Counter::inc)
-        });
-        measure_snapshots("1 % here and there:", &mut || {
-            for _ in 0..SERIES / 100 {
-                random = random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-                counters[(random >> 33) as usize % SERIES].inc();
-            }
-        });
-        measure_snapshots("none:", &mut || ());
-    }
+    let mut random = XorShift(0x9E37_79B9_7F4A_7C15);
+    measure("all", &mut || counters.iter().for_each(Counter::inc));
+    measure("a scattered 1 %", &mut || {
+        (0..SERIES / 100).for_each(|_| counters[random.bits() as usize % SERIES].inc());
+    });
+    measure("none", &mut || ());
     Ok(())
 }
 
-/// Times scrapes of 50,000 counters and 50,000 gauges with three labels each, including the
-/// snapshot.
-fn scrape_100_000_series() -> BenchResult<()> {
+/// Times an encoder's first scrape of 50,000 counters and 50,000 gauges with three labels each,
+/// including the snapshot. It renders the names and labels, which later scrapes reuse.
+fn first_scrape() -> Result {
     const SERIES: usize = 100_000;
     let registry = Registry::new();
-    let mut series = Series::default();
+    let mut series = Vec::new();
     for index in 0..SERIES / 2 {
         let metric_for = |name: &str| {
             let metric = registry.metric(name, "Of a node's peer.");
             let metric = metric.label("group", (index / 500).to_string());
             metric.label("peer", format!("n{}", index % 500)).label("zone", ["a", "b"][index % 2])
         };
-        series.counters.push(metric_for("messages_total").counter()?);
-        series.gauges.push(metric_for("lag_seconds").gauge()?);
+        series.push((metric_for("messages_total").counter()?, metric_for("lag_seconds").gauge()?));
     }
-    let mut scrapes = Scrapes::new(&registry, series);
-    let mut body = Vec::new();
-    let mut measure = |name: &str, encoder: &mut dyn Encoder| {
-        let mut scrape = |change| {
-            scrapes.time(1, change, |snapshot| {
-                body.clear();
-                encoder.encode(snapshot, black_box(&mut body));
-            })
-        };
-        // An encoder's first scrape renders the names and labels, which later ones reuse.
-        println!("{SERIES} series as {name:<11} first scrape: {:?}", scrape(ChangedShare::All));
-        for change in ChangedShare::BOTH {
-            let (median, max) = median_and_max((0..30).map(|_| scrape(change)));
-            println!("{SERIES} series as {name:<11} {change}:  median {median:?}, max {max:?}");
-        }
-    };
-    measure("text", &mut TextEncoder::new());
-    measure("OpenMetrics", &mut OpenMetricsEncoder::new());
-    measure("protobuf", &mut ProtobufEncoder::new());
+    let (engine, _clock) = manual_engine(&registry)?;
+    engine.refresh();
+    for ((counter, gauge), index) in series.iter().zip(0..) {
+        counter.add(1 + 7 * index);
+        gauge.set(index as f64 / 8.0 + 1.0);
+    }
+    let (mut encoder, mut body) = (TextEncoder::new(), Vec::new());
+    let scrape = Sample::of(|| encoder.encode(&engine.refresh(), black_box(&mut body)));
+    println!("first scrape of {SERIES} series as text: {:?}", scrape.elapsed);
     Ok(())
 }
 
 /// Times `/metrics/aggregated` over five minutes of snapshots, one per second. A fifth of the
-/// series are histograms, and the rest counters and gauges.
-fn aggregated_endpoint(series: usize) -> BenchResult<()> {
+/// 1,000 series are histograms, and the rest counters and gauges.
+fn aggregated_endpoint(tables: &mut Tables) -> Result {
     let registry = Registry::new();
     let metric = |name: &str, index: usize| {
         registry.metric(name, "Of a node.").label("at", index.to_string())
@@ -166,7 +120,7 @@ fn aggregated_endpoint(series: usize) -> BenchResult<()> {
     let mut counters: Vec<Counter> = Vec::new();
     let mut gauges: Vec<Gauge> = Vec::new();
     let mut histograms: Vec<Histogram> = Vec::new();
-    for index in 0..series {
+    for index in 0..1_000 {
         match index % 5 {
             0 | 1 => counters.push(metric("work_total", index).counter()?),
             2 | 3 => gauges.push(metric("level", index).gauge()?),
@@ -195,24 +149,14 @@ fn aggregated_endpoint(series: usize) -> BenchResult<()> {
         clock.advance(Duration::from_secs(1));
         engine.refresh();
     }
-    let mut response_bytes = 0;
-    let mut last_error = None;
-    let (median, max) =
-        time_calls(100, || match get(listener.local_addr(), "/metrics/aggregated") {
-            Ok(response) => response_bytes = response.len(),
-            Err(error) => last_error = Some(error),
-        });
-    if let Some(error) = last_error {
-        return Err(error);
-    }
-    println!(
-        "/metrics/aggregated, {series} series, 5 minutes, {response_bytes} bytes: median {median:?}, max {max:?}"
-    );
+    time(tables, "aggregated, 1,000 series over 5 minutes", || {
+        Sample::of(|| _ = get(listener.local_addr(), "/metrics/aggregated").expect("a response"))
+    });
     Ok(())
 }
 
 /// Requests `path`, and returns the whole response, including its headers.
-fn get(address: SocketAddr, path: &str) -> BenchResult<String> {
+fn get(address: SocketAddr, path: &str) -> Result<String> {
     let mut stream = TcpStream::connect(address)?;
     write!(stream, "GET {path} HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n")?;
     let mut response = String::new();
@@ -237,55 +181,6 @@ fn record_write(raft: &RaftMetrics, peers: &[PeerMetrics], log_index: u64) {
         peer.lag_entries.set((log_index % 3) as f64);
     }
     raft.commit_index.set(log_index as f64);
-}
-
-/// Measures the memory of 200 Raft groups of three nodes, without a history. Two threads record to
-/// every group before each of `interval_count` snapshots.
-///
-/// Each thread's storage is double-buffered, so a thread that records in more than one interval
-/// uses more memory.
-fn raft_group_memory(interval_count: usize) -> BenchResult<()> {
-    const GROUPS: usize = 200;
-    let registry = Registry::new();
-    let (engine, clock) = manual_engine(&registry)?;
-    engine.refresh();
-    let initial_bytes = resident_bytes();
-    let mut groups = Vec::new();
-    for group in 0..GROUPS {
-        let scope = registry.scope([("group", group.to_string())])?;
-        let raft = RaftMetrics::register(&scope)?;
-        let peers = [raft.peer("n2"), raft.peer("n3")];
-        groups.push((raft, peers));
-    }
-    let work = || {
-        for (raft, peers) in &groups {
-            for log_index in 0..1_000 {
-                record_write(raft, peers, log_index);
-            }
-        }
-    };
-    let snapshot = || {
-        clock.advance(Duration::from_secs(1));
-        engine.refresh();
-    };
-    let final_bytes = with_threads(
-        2,
-        interval_count,
-        |_| work(),
-        snapshot,
-        || {
-            for _ in 0..2 {
-                snapshot();
-            }
-            resident_bytes()
-        },
-    );
-    println!(
-        "{GROUPS} Raft groups of 3, {} series each, 2 threads, {interval_count} interval(s): {:.1} KB per group",
-        engine.snapshot().series().count() / GROUPS,
-        final_bytes.saturating_sub(initial_bytes) as f64 / GROUPS as f64 / 1000.0
-    );
-    Ok(())
 }
 
 /// In each interval, runs `record` on `threads` threads and then `snapshot` on the calling thread.
@@ -326,7 +221,7 @@ fn with_threads<T>(
 
 /// Measures memory and snapshot time with 1,000 histograms. Each thread records 10,000 latencies
 /// between two snapshots, ten per histogram.
-fn many_threads(threads: usize) -> BenchResult<()> {
+fn many_threads(threads: usize) -> Result {
     const INTERVALS: usize = 40;
     let registry = Registry::new();
     let (engine, _clock) = manual_engine(&registry)?;
@@ -341,17 +236,17 @@ fn many_threads(threads: usize) -> BenchResult<()> {
             series.record(random.latency_ns());
         }
     };
-    let mut times = Vec::new();
-    let snapshot = || times.push(time_calls(1, || drop(engine.refresh())).0);
+    let mut seconds = Vec::new();
+    let snapshot = || seconds.push(Sample::of(|| drop(engine.refresh())).elapsed.as_secs_f64());
     let bytes_with_threads = with_threads(threads, INTERVALS, record, snapshot, resident_bytes);
     for _ in 0..4 {
         drop(engine.refresh());
     }
     let mib = |bytes: u64| bytes.saturating_sub(initial_bytes) >> 20;
-    let (median, max) = median_and_max(times.into_iter());
+    let median = Duration::from_secs_f64(median(seconds));
     println!(
-        "{threads} threads, 1,000 histograms, {INTERVALS} snapshots: median {median:?}, max {max:?}; {} MiB, {} MiB after the \
-         threads ended",
+        "{threads} threads, 1,000 histograms, {INTERVALS} snapshots: median {median:?}; \
+         {} MiB, {} MiB after the threads ended",
         mib(bytes_with_threads),
         mib(resident_bytes())
     );
@@ -359,7 +254,7 @@ fn many_threads(threads: usize) -> BenchResult<()> {
 }
 
 /// Measures memory growth over five million events (Raft writes), after a million for warm-up.
-fn memory_growth() -> BenchResult<()> {
+fn memory_growth() -> Result {
     let registry = Registry::new();
     let (engine, clock) = manual_engine(&registry)?;
     let raft = RaftMetrics::register(&registry)?;
@@ -389,7 +284,7 @@ fn memory_growth() -> BenchResult<()> {
 
 /// Times an alert from the start of the snapshot that triggers it until the webhook receives it,
 /// with 10,000 other series in the registry.
-fn alert_latency() -> BenchResult<()> {
+fn alert_latency(tables: &mut Tables) -> Result {
     let registry = Registry::new();
     let counters = (0..10_000).map(|index| {
         registry.metric("work_total", "Of a node.").label("at", index.to_string()).counter()
@@ -417,7 +312,7 @@ fn alert_latency() -> BenchResult<()> {
                     }
                     bytes.extend_from_slice(&buffer[..read]);
                     if is_complete_request(&bytes) {
-                        sender.send(Instant::now()).unwrap_or_default();
+                        sender.send(()).unwrap_or_default();
                         bytes.clear();
                         stream.write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n")?;
                     }
@@ -431,22 +326,18 @@ fn alert_latency() -> BenchResult<()> {
     let file = "groups: [{name: g, rules: [{alert: Broken, expr: broken > 0}]}]";
     let file = RuleFile::parse("rules.yml", file)?;
     let _rules = RuleManager::builder().file(file).observer(notifier).start(&engine, &history)?;
-    let mut times = Vec::new();
-    for round in 0..100u32 {
-        for counter in &counters {
-            counter.inc();
-        }
+    let mut is_broken = false;
+    time(tables, "from the snapshot that triggers a rule to its webhook", || {
+        counters.iter().for_each(Counter::inc);
         // The alert alternately fires and resolves, and both changes are sent to the webhook.
-        broken.set(f64::from((round + 1) % 2));
+        is_broken = !is_broken;
+        broken.set(f64::from(is_broken));
         clock.advance(Duration::from_secs(1));
-        let start = Instant::now();
-        engine.refresh();
-        times.push(arrivals.recv_timeout(Duration::from_secs(60))?.duration_since(start));
-    }
-    let (median, max) = median_and_max(times.into_iter());
-    println!(
-        "a generation of 10,001 series that meets a rule, to the webhook that has it: median {median:?}, max {max:?}"
-    );
+        Sample::of(|| {
+            engine.refresh();
+            arrivals.recv_timeout(Duration::from_secs(60)).expect("a notification");
+        })
+    });
     Ok(())
 }
 

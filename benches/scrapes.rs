@@ -1,14 +1,14 @@
 //! The memory and CPU time of scrapes over HTTP, for 1,000 groups that each have a consensus probe:
 //! `cargo bench --bench scrapes`. It needs Linux. Times include the snapshot, but not the client.
 
+use bench_harness::system::{Usage, status_bytes};
+use bench_harness::{Result, median};
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 use tachometer::catalogue::raft::Rpc;
 use tachometer::facade::consensus::{Probe, Role};
 use tachometer::{Engine, Listener, ManualClock, Registry};
-
-type BenchResult<T> = Result<T, Box<dyn std::error::Error>>;
 
 const GROUPS: usize = 1_000;
 const ROUNDS: usize = 7;
@@ -17,31 +17,21 @@ const OPENMETRICS: &str = "application/openmetrics-text";
 
 /// Returns the CPU time of all other threads, in milliseconds.
 fn server_cpu_ms() -> f64 {
-    let [process, thread] =
-        [libc::CLOCK_PROCESS_CPUTIME_ID, libc::CLOCK_THREAD_CPUTIME_ID].map(|clock| {
-            let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
-            // SAFETY: the call writes only to `time`.
-            unsafe { libc::clock_gettime(clock, &raw mut time) };
-            time.tv_sec as f64 * 1e3 + time.tv_nsec as f64 / 1e6
-        });
-    process - thread
+    (Usage::of_process().cpu_seconds - Usage::of_thread().cpu_seconds) * 1e3
 }
 
-/// Returns a field of `/proc/self/status`, in MB.
-fn status_mb(field: &str) -> BenchResult<f64> {
-    let status = std::fs::read_to_string("/proc/self/status")?;
-    let line = status.lines().find_map(|line| line.strip_prefix(field)).ok_or("no such field")?;
-    Ok(line.trim().trim_end_matches(" kB").parse::<f64>()? * 1024.0 / 1e6)
+fn status_mb(field: &str) -> f64 {
+    status_bytes(field) as f64 / 1e6
 }
 
 /// Prints the resident memory above `base_mb`, and its peak since the previous call.
-fn print_memory(what: &str, base_mb: f64) -> BenchResult<()> {
-    let (now, peak) = (status_mb("VmRSS:")? - base_mb, status_mb("VmHWM:")? - base_mb);
+fn print_memory(what: &str, base_mb: f64) -> Result {
+    let (now, peak) = (status_mb("VmRSS") - base_mb, status_mb("VmHWM") - base_mb);
     println!("{what}: {now:.0} MB kept, {peak:.0} MB at the peak");
     Ok(std::fs::write("/proc/self/clear_refs", "5")?)
 }
 
-fn request(address: SocketAddr, format: &str, coding: &str) -> BenchResult<TcpStream> {
+fn request(address: SocketAddr, format: &str, coding: &str) -> Result<TcpStream> {
     let mut stream = TcpStream::connect(address)?;
     let request = format!(
         "GET /metrics HTTP/1.1\r\nHost: bench\r\nConnection: close\r\nAccept: {format}\r\n\
@@ -51,7 +41,7 @@ fn request(address: SocketAddr, format: &str, coding: &str) -> BenchResult<TcpSt
     Ok(stream)
 }
 
-fn read_response(stream: TcpStream) -> BenchResult<()> {
+fn read_response(stream: TcpStream) -> Result {
     let mut reader = BufReader::with_capacity(64 << 10, stream);
     if !reader.fill_buf()?.starts_with(b"HTTP/1.1 200") {
         return Err("a scrape failed".into());
@@ -61,7 +51,7 @@ fn read_response(stream: TcpStream) -> BenchResult<()> {
 }
 
 /// Starts the groups. Returns a function that commits one entry in each.
-fn start_groups(registry: &Registry) -> BenchResult<impl FnMut() + use<>> {
+fn start_groups(registry: &Registry) -> Result<impl FnMut() + use<>> {
     let mut groups = Vec::new();
     for number in 0..GROUPS {
         let probe = Probe::register(&registry.scope([("group", format!("orders/{number}"))])?)?;
@@ -91,7 +81,7 @@ fn start_groups(registry: &Registry) -> BenchResult<impl FnMut() + use<>> {
     })
 }
 
-fn main() -> BenchResult<()> {
+fn main() -> Result {
     let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1_800_000_000)));
     let engine = Engine::builder().registry(&registry).manual(&clock).start()?;
     let mut commit = start_groups(&registry)?;
@@ -103,9 +93,9 @@ fn main() -> BenchResult<()> {
     let address = listener.local_addr();
     println!("{} series", engine.snapshot().len());
 
-    let base_mb = status_mb("VmRSS:")?;
+    let base_mb = status_mb("VmRSS");
     std::fs::write("/proc/self/clear_refs", "5")?;
-    let mut scrape = |format, coding| -> BenchResult<f64> {
+    let mut scrape = |format, coding| -> Result<f64> {
         commit();
         let before = server_cpu_ms();
         read_response(request(address, format, coding)?)?;
@@ -116,7 +106,7 @@ fn main() -> BenchResult<()> {
     }
     print_memory("gzip scrapes in two formats", base_mb)?;
 
-    let at_once: BenchResult<Vec<_>> = (0..4).map(|_| request(address, TEXT, "gzip")).collect();
+    let at_once: Result<Vec<_>> = (0..4).map(|_| request(address, TEXT, "gzip")).collect();
     at_once?.into_iter().try_for_each(read_response)?;
     print_memory("four gzip scrapers", base_mb)?;
 
@@ -138,10 +128,7 @@ fn main() -> BenchResult<()> {
             new_series.push(registry.counter(&format!("new_{}_total", new_series.len()), "New.")?);
             times[1].push(scrape(TEXT, coding)?);
         }
-        let [steady, changed] = times.map(|mut times| {
-            times.sort_by(f64::total_cmp);
-            times[ROUNDS / 2]
-        });
+        let [steady, changed] = times.map(median);
         println!("{coding}: {steady:.0} ms of CPU time, and {changed:.0} ms after one new series");
     }
     Ok(())

@@ -3,6 +3,7 @@
 //! `cargo bench --bench slow_paths`. Each case is timed call by call, so the times include two
 //! readings of the clock.
 
+use bench_harness::median;
 use std::hint::black_box;
 use std::sync::Barrier;
 use std::time::{Duration, Instant};
@@ -21,13 +22,10 @@ fn time<T>(run: impl FnOnce() -> T) -> Duration {
 }
 
 fn report(case: &str, times: impl IntoIterator<Item = Duration>) {
-    let mut times: Vec<_> = times.into_iter().collect();
-    times.sort();
-    println!(
-        "{case:<52} median {:>10.2?}, max {:>10.2?}",
-        times[times.len() / 2],
-        times[times.len() - 1]
-    );
+    let seconds = Vec::from_iter(times.into_iter().map(|time| time.as_secs_f64()));
+    let max = seconds.iter().copied().fold(0.0, f64::max);
+    let [median, max] = [median(seconds), max].map(Duration::from_secs_f64);
+    println!("{case:<52} median {median:>10.2?}, max {max:>10.2?}");
 }
 
 /// Runs `measure` on several new threads, one at a time. They all stay alive, so that none reuses

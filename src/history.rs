@@ -61,8 +61,8 @@
 //!
 //! Each row is appended by the thread that took the snapshot, after publishing it. Apart from one
 //! comparison per series, the time taken is proportional to the number of series that changed; see
-//! `tachometer_history_append_seconds` and `benches/history`. A window includes every snapshot
-//! that was published before it was requested. A panic while appending is caught and counted in
+//! `tachometer_history_append_seconds`. A window includes every snapshot that was published before
+//! it was requested. A panic while appending is caught and counted in
 //! `tachometer_callback_panics_total`.
 //!
 //! # On disk

@@ -29,6 +29,7 @@ jobs:
           - { name: features, run: ./check features }
           - { name: lowest versions, run: ./check lowest }
           - { name: packages, run: ./check packages }
+          - { name: rivals, run: ./check rivals }
           - { name: models, run: ./check madsim models stress }
           # The test suite uses Linux's system calls, so these run a cluster instead.
           - { name: macOS, run: "cargo run -- raft --for 10s --listen 127.0.0.1:0", system: macos-15 }

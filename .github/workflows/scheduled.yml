@@ -65,7 +65,7 @@ jobs:
       fail-fast: false
       matrix:
         # Each has a lock file of its own.
-        manifest: [Cargo.toml, rivals/Cargo.toml]
+        manifest: [Cargo.toml, benches/rivals/Cargo.toml]
     runs-on: ubuntu-24.04
     steps:
       - uses: actions/checkout@v4

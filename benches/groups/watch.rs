@@ -84,7 +84,10 @@ struct Firing {
 /// Returns the firing alerts. Fails if a rule has.
 fn firing(monitor: &Monitor) -> Result<Firing> {
     monitor.rules().ok_or("there are no rules")?.read(|rules| {
-        super::check_rules(rules)?;
+        let mut statuses = rules.status().flat_map(|(_, _, rules)| rules);
+        if let Some(status) = statuses.find(|status| status.failures > 0) {
+            return Err(format!("a rule failed: {status:?}").into());
+        }
         let mut firing = Firing::default();
         for (_, name, alert) in rules.alerts() {
             if alert.state == AlertState::Firing {
@@ -276,23 +279,4 @@ pub fn measure(groups: usize, words: &[&str]) -> Result {
     }
     run.host.timed(|| run.monitor.stop());
     result
-}
-
-/// Prints the memory of busy groups without a history or rules, while they record.
-pub fn measure_memory(groups: usize) -> Result {
-    let (registry, clock) = (Registry::new(), ManualClock::at(START_UNIX_TIME));
-    let engine = Engine::builder().registry(&registry).manual(&clock).start()?;
-    let before = resident_bytes() as f64;
-    let mut host = Host::start(
-        Setup::full_series(&registry),
-        Some(clock),
-        std::iter::repeat_n(Load::Busy, groups),
-    )?;
-    for _ in 0..60 {
-        host.run_one_second();
-        host.timed(|| engine.refresh());
-    }
-    let kilobytes = (resident_bytes() as f64 - before) / 1e3 / groups as f64;
-    println!("{groups} busy groups without a history or rules: {kilobytes:.0} KB each");
-    Ok(())
 }

@@ -1,16 +1,14 @@
 //! Every public way to record, each defined once in `table.rs`. These programs use the table:
 //!
 //! - `benches/recording` times each way with criterion.
-//! - `main.rs` times all of them quickly, and runs them for `.ci/instructions`.
+//! - `main.rs` runs them for `.ci/instructions`.
 //! - `tests.rs` checks what each way records and how often it allocates.
 
 mod table;
 #[cfg(test)]
 mod tests;
-mod threads;
 
 pub use table::ways;
-pub use threads::{Burst, Threads};
 
 use std::fmt;
 use std::ops::Range;

@@ -6,7 +6,7 @@ use std::process::{Command, Stdio};
 
 use crate::common::command::output;
 
-/// Runs a copy of the script for the results `ways` and `scrapes`, with mock benchmarks. In each of
+/// Runs a copy of the script for the results `history` and `scrapes`, with mock benchmarks. In each of
 /// its sleeps, the CPUs are idle for the next of `idle_percents`, and then for none of the time.
 /// Returns its exit code, its errors, and the results that it wrote.
 fn measure(idle_percents: &[u32]) -> (Option<i32>, String, Vec<String>) {
@@ -14,7 +14,7 @@ fn measure(idle_percents: &[u32]) -> (Option<i32>, String, Vec<String>) {
     let binaries = folder.path().join("benchmark-binaries");
     fs::create_dir(&binaries).expect("a folder");
     fs::write(binaries.join("build.txt"), "").expect("a file");
-    for name in ["ways", "scrapes"] {
+    for name in ["history", "scrapes"] {
         // Without input, the shell exits at once.
         symlink("/bin/bash", binaries.join(name)).expect("a link");
     }
@@ -31,11 +31,15 @@ fn measure(idle_percents: &[u32]) -> (Option<i32>, String, Vec<String>) {
     fs::create_dir(folder.path().join("benches")).expect("a folder");
     let mut command = Command::new("bash");
     command.arg("-c").arg(format!("sleep() {{ sed -i 1d stat; }}\n{script}"));
-    command.args(["benches/run", "measure", "ways", "scrapes"]).current_dir(&folder);
+    command.args(["benches/run", "measure", "history", "scrapes"]).current_dir(&folder);
     command.env("CARGO_TARGET_DIR", ".").stdin(Stdio::null());
     let (output, _, err) = output(command);
     let read = |name| fs::read_to_string(folder.path().join("benches/results").join(name)).ok();
-    (output.status.code(), err, ["ways.txt", "scrapes.txt"].into_iter().filter_map(read).collect())
+    (
+        output.status.code(),
+        err,
+        ["history.txt", "scrapes.txt"].into_iter().filter_map(read).collect(),
+    )
 }
 
 #[test]
@@ -55,5 +59,5 @@ fn each_result_waits_for_an_idle_machine_or_is_refused() {
 
     let (code, err, results) = measure(&[50; 10]);
     assert_eq!((code, results.len()), (Some(1), 0), "{err}");
-    assert!(err.contains("are 50 % idle") && err.ends_with("measure ways scrapes\n"), "{err}");
+    assert!(err.contains("are 50 % idle") && err.ends_with("measure history scrapes\n"), "{err}");
 }
