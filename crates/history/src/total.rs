@@ -229,23 +229,34 @@ impl HistogramTotal {
     }
 
     /// Subtracts the cumulative value `earlier`, which has the definition `from`, from this one,
-    /// which has the definition `to`. Returns `None` unless this one has grown out of it.
+    /// which has the definition `to`, and converts the increase to `target`. Returns `None` unless
+    /// this one has grown out of it, and both have a count at each bound of `target`.
     pub(crate) fn since(
         self,
         to: &Definition,
-        earlier: &HistogramTotal,
-        from: &Definition,
-    ) -> Option<HistogramTotal> {
-        if to.kind == Kind::Histogram && to.unit != from.unit {
-            return self.since_whole_units(to, earlier, from);
+        (earlier, from): (&HistogramTotal, &Definition),
+        target: &Definition,
+    ) -> Option<HistogramSnapshot> {
+        let convert = |total: &HistogramTotal, from: &Definition, to: &Definition| {
+            can_convert(from, to).then(|| total.converted(total.cumulative_sum(from), from, to))
+        };
+        let are_integers = [from.kind, to.kind] == [Kind::Histogram; 2];
+        if are_integers && to.unit != from.unit {
+            return convert(&self.since_whole_units(to, earlier, from)?, to, target);
         }
-        let before = earlier.converted(earlier.cumulative_sum(from), from, to);
-        let now = self.histogram(to);
+        // The two are comparable only in the buckets that both have.
+        let coarser = std::cmp::min_by_key(from.precision, to.precision, |it| it.figures());
+        let common =
+            Definition { precision: coarser, ..if are_integers { to } else { target }.clone() };
+        let (before, now) = (convert(earlier, from, &common)?, convert(&self, to, &common)?);
         let increase = now.since(&before).ok()?;
+        // After a reset, `since` returns all of `now`, so the counts do not add up.
+        if increase.count().saturating_add(before.count()) != now.count() {
+            return None;
+        }
         let mut total = HistogramTotal::default();
         total.add(&float_histogram::cumulative_delta(&increase));
-        // After a reset, `since` returns all of `now`, so the counts do not add up.
-        (increase.count().saturating_add(before.count()) == now.count()).then_some(total)
+        convert(&total, &common, target)
     }
 
     /// Like [`HistogramTotal::since`], for a histogram that has switched to a finer unit.
@@ -292,6 +303,13 @@ impl HistogramTotal {
             None => self.converted(sum, definition, definition),
         }
     }
+}
+
+/// Whether [`HistogramTotal::converted`] accepts these definitions.
+fn can_convert(from: &Definition, to: &Definition) -> bool {
+    let [known, wanted] = [from, to].map(|definition| definition.buckets.bounds(definition.unit));
+    from.kind != Kind::FloatHistogram
+        || to.kind == Kind::FloatHistogram && wanted.iter().all(|bound| known.contains(bound))
 }
 
 /// Converts HDR buckets, given as `(bucket_index, count)`, to the precision and unit of `to`.

@@ -23,17 +23,16 @@ pub struct Window {
     definition: Arc<Definition>,
     rows: Rows,
     series: Vec<SeriesData>,
-    /// The indices in `series` of the integer histograms whose kind or unit the metric has left,
-    /// sorted by labels.
-    predecessors: Vec<usize>,
+    /// Whether the series are histograms with several definitions. They are then sorted by labels.
+    is_redefined: bool,
 }
 
 /// One series of a [`Window`].
 #[derive(Clone, Copy, Debug)]
 pub struct WindowSeries<'a> {
     data: &'a SeriesData,
-    /// The histogram with the same labels from before the metric changed its kind or unit.
-    predecessor: Option<&'a SeriesData>,
+    /// If the metric is a redefined histogram, all of its series with the same labels.
+    versions: &'a [SeriesData],
 }
 
 /// Whether a series of the kind `earlier` belongs in a window of a metric that is now of the kind
@@ -83,13 +82,12 @@ impl Window {
             definition.buckets = Buckets::computed(&shared);
         }
 
-        let is_predecessor = |index: &usize| {
-            let Definition { kind, unit, .. } = *series[*index].key.definition;
-            kind == Kind::Histogram && (kind, unit) != (definition.kind, definition.unit)
-        };
-        let mut predecessors = Vec::from_iter((0..series.len()).filter(is_predecessor));
-        predecessors.sort_by(|a, b| series[*a].key.labels.cmp(&series[*b].key.labels));
-        Window { definition, rows, series, predecessors }
+        let differ = |pair: &[SeriesData]| pair[0].key.definition != pair[1].key.definition;
+        let is_redefined = is_histogram(definition.kind) && series.windows(2).any(differ);
+        if is_redefined {
+            series.sort_by(|a, b| a.key.labels.cmp(&b.key.labels));
+        }
+        Window { definition, rows, series, is_redefined }
     }
 
     /// Returns the window's start and end, as durations since the Unix epoch. The start is the time
@@ -123,14 +121,14 @@ impl Window {
 
     /// Returns the window's series, in an unspecified order.
     pub fn series(&self) -> impl ExactSizeIterator<Item = WindowSeries<'_>> {
-        self.series.iter().map(|data| WindowSeries { data, predecessor: self.predecessor_of(data) })
+        self.series.iter().map(|data| WindowSeries { data, versions: self.versions_of(data) })
     }
 
-    fn predecessor_of(&self, data: &SeriesData) -> Option<&SeriesData> {
-        let compare = |index: &usize| self.series[*index].key.labels.cmp(&data.key.labels);
-        let found =
-            &self.series[self.predecessors[self.predecessors.binary_search_by(compare).ok()?]];
-        (!std::ptr::eq(found, data)).then_some(found)
+    fn versions_of(&self, data: &SeriesData) -> &[SeriesData] {
+        let sorted = if self.is_redefined { &self.series[..] } else { &[] };
+        let order = |other: &SeriesData| other.key.labels.cmp(&data.key.labels);
+        let rest = &sorted[sorted.partition_point(|other| order(other).is_lt())..];
+        &rest[..rest.partition_point(|other| order(other).is_eq())]
     }
 
     /// Returns the observations recorded in the window, merged across all series.
@@ -374,7 +372,7 @@ impl<'a> WindowSeries<'a> {
         let sum = self.data.sum_increase(increase.encoded_sum(), self.data.rows.after, i64::MAX);
         let mut histogram = increase.converted(sum, self.definition(), definition);
         let after = self.data.rows.after;
-        for increase in self.data.increases_between_runs(self.predecessor, after, definition) {
+        for increase in self.data.increases_between_runs(self.versions, after, definition) {
             histogram.merge(&increase)?;
         }
         histogram.set_time_unit(&definition.name);

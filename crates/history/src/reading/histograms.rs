@@ -17,26 +17,27 @@ impl SeriesData {
     /// Returns the increases of a histogram that none of its rows has, converted to the definition
     /// `target`. Such an increase precedes a row, later than `after`, whose origin is unknown:
     ///
-    /// - The series has taken over from `predecessor`, which has another kind or unit.
+    /// - The series has taken over from one of `versions`, which has another definition.
     /// - The series has resumed after a time during which the history did not observe it.
     pub(crate) fn increases_between_runs(
         &self,
-        predecessor: Option<&SeriesData>,
+        versions: &[SeriesData],
         after: i64,
         target: &Definition,
     ) -> Vec<HistogramSnapshot> {
-        if !self.has_resumed && predecessor.is_none() {
+        if !self.has_resumed && versions.len() < 2 {
             return Vec::new();
         }
         let definition = &*self.key.definition;
         let increase = |range: &ContinuousRange<'_>| {
             let time = range.first.time;
-            let taken_over = predecessor.and_then(|it| Some((it, it.last_row_before(time)?)));
+            let others = versions.iter().filter(|other| other.serial != self.serial);
+            let ends = others.filter_map(|other| Some((other, other.last_row_before(time)?)));
+            let taken_over = ends.max_by_key(|(_, end)| *end);
             let resumed = range.before.filter(|_| self.has_resumed).map(|row| (self, row.time));
             let (earlier, earlier_time) = taken_over.or(resumed)?;
             let before = earlier.total_at(earlier_time)?;
-            let total = self.total_at(time)?.since(definition, &before, &earlier.key.definition)?;
-            Some(total.converted(total.cumulative_sum(definition), definition, target))
+            self.total_at(time)?.since(definition, (&before, &earlier.key.definition), target)
         };
         let ranges = self.continuous_ranges(after, i64::MAX);
         ranges.iter().filter(|range| range.origin == Origin::Unknown).filter_map(increase).collect()

@@ -2,8 +2,8 @@
 //!
 //! Each snapshot is a row of the finest tier. A coarser tier stores the last snapshot of each step,
 //! once the first snapshot of the next step arrives. If a series is reset within a step (it expired
-//! and reappeared, or a counter decreased), the step gets an extra row before the reset, so that
-//! every tier has the series' final value.
+//! and reappeared, it was redefined, or a counter decreased), the step gets an extra row before the
+//! reset, so that every tier has the series' final value.
 
 use crate::column::Origin;
 use crate::limits::{MAX_DEFERRAL_SNAPSHOTS, MIN_DEFERRAL_SNAPSHOTS};
@@ -133,8 +133,9 @@ impl Store {
         let is_reset = |&index: &u32| {
             self.is_reset(ids.scalars[index as usize], columns.scalars[index as usize])
         };
-        let has_restart = diff.as_ref().is_some_and(|diff| self.has_restart(diff));
-        let has_reset = has_restart || changed.iter().any(is_reset);
+        let restarts = diff.as_ref().map(|diff| self.find_restarts(diff, &columns.histograms));
+        let restarts = restarts.unwrap_or_default();
+        let has_reset = restarts.has_unstored_value || changed.iter().any(is_reset);
 
         let origin = std::mem::replace(&mut self.feed.new_series_origin, Origin::New);
         let is_baseline = std::mem::replace(&mut self.feed.is_baseline, origin == Origin::Unknown);
@@ -159,6 +160,11 @@ impl Store {
             // Adopting the layout can assign an ID to an added series, or reset its value.
             changed.extend(diff.added_scalars());
             self.adopt_layout(&columns.layout, diff, origin);
+        }
+        for index in restarts.reset_histograms {
+            if self.feed.ids.histograms[index] != REFUSED {
+                self.restart(self.feed.ids.histograms[index], Origin::New);
+            }
         }
         self.feed.resumed_origin = Origin::New;
         self.feed.last_unix = snapshot.unix_time();

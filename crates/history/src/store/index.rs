@@ -31,6 +31,19 @@ impl Index {
         self.ids.find(hash, |&id| key_of(all_series, id) == Some(key)).copied()
     }
 
+    /// Iterates over the series with the name and the labels of `key`, whatever their definition.
+    pub(super) fn versions<'a>(
+        &'a self,
+        key: &'a Key,
+        all_series: &'a [Option<Series>],
+    ) -> impl Iterator<Item = &'a Series> {
+        // The hash of a key covers only its name and labels.
+        let ids = self.ids.iter_hash(self.hasher.hash_one(key));
+        ids.filter_map(|&id| all_series[id as usize].as_ref()).filter(|series| {
+            series.key.definition.name == key.definition.name && series.key.labels == key.labels
+        })
+    }
+
     /// Makes space for `additional` series. Growing the table hashes all keys again.
     pub(super) fn reserve(&mut self, additional: usize, all_series: &[Option<Series>]) {
         let hash = |&id: &u32| key_of(all_series, id).map_or(0, |key| self.hasher.hash_one(key));

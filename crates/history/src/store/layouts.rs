@@ -9,8 +9,8 @@ use crate::store::{REFUSED, Store};
 use std::cmp::Ordering;
 use std::collections::HashMap;
 use std::sync::Arc;
-use tachometer_engine::Definition;
 use tachometer_engine::columns::{Changes, Identity, Layout, SeriesLayout, is_histogram};
+use tachometer_engine::{Definition, HistogramSnapshot};
 
 /// A series of a layout, with its shared definition.
 type LayoutEntry<'a> = (&'a Arc<Definition>, &'a SeriesLayout);
@@ -76,6 +76,16 @@ impl LayoutDiff<'_> {
         let scalars = all.filter(|(definition, _)| !is_histogram(definition.kind));
         scalars.map(|(_, series)| series.value_index as u32)
     }
+}
+
+/// The series that a new layout restarts.
+#[derive(Debug, Default)]
+pub(super) struct Restarts {
+    /// Whether a coarser tier has yet to store the last value of such a series.
+    pub(super) has_unstored_value: bool,
+    /// The indices in the snapshot of the scraped histograms that have a new definition and a lower
+    /// count. Their target has started from zero, as if the count had fallen under one definition.
+    pub(super) reset_histograms: Vec<usize>,
 }
 
 impl Store {
@@ -159,18 +169,39 @@ impl Store {
         }
     }
 
-    /// Returns `true` if the new layout restarts a series whose last value has not yet been written
-    /// to every coarser tier.
-    pub(super) fn has_restart(&self, diff: &LayoutDiff<'_>) -> bool {
-        let last_snapshot = self.last_common_snapshot();
-        diff.added.iter().any(|((_, series), stored_id)| {
-            stored_id.and_then(|id| self.get(id)).is_some_and(|stored| {
+    /// Finds the stored series that the new layout restarts, or replaces by one with another
+    /// definition. `histograms` are those of the layout's snapshot.
+    pub(super) fn find_restarts(
+        &self,
+        diff: &LayoutDiff<'_>,
+        histograms: &[Arc<HistogramSnapshot>],
+    ) -> Restarts {
+        let (last_snapshot, mut restarts) = (self.last_common_snapshot(), Restarts::default());
+        for &(entry @ (definition, series), stored_id) in &diff.added {
+            let continues =
+                |stored: &Series| stored.is_live && stored.identity == series.identity();
+            if stored_id.is_some_and(|id| self.get(id).is_none_or(continues)) {
+                continue;
+            }
+            let key = key(entry);
+            for stored in self.series.versions(&key) {
                 let last_seen =
                     if stored.in_layout { self.stats.snapshots } else { stored.last_seen };
-                (!stored.is_live || stored.identity != series.identity())
-                    && last_seen > last_snapshot
-            })
-        })
+                restarts.has_unstored_value |= !continues(stored) && last_seen > last_snapshot;
+
+                let is_redefined_by_target = is_histogram(definition.kind)
+                    && series.scrape_target_id().is_some()
+                    && stored.in_layout
+                    && stored_id != Some(stored.id);
+                let has_fallen = |last: &Arc<HistogramSnapshot>| {
+                    histograms[series.value_index].count() < last.count()
+                };
+                if is_redefined_by_target && stored.histogram.as_ref().is_some_and(has_fallen) {
+                    restarts.reset_histograms.push(series.value_index);
+                }
+            }
+        }
+        restarts
     }
 
     /// Switches to a new layout. `origin` applies to new series that are known to start at zero.

@@ -100,6 +100,11 @@ impl SeriesTable {
         self.by_key.find(key, &self.all)
     }
 
+    /// Iterates over the series with the name and the labels of `key`, whatever their definition.
+    pub(super) fn versions<'a>(&'a self, key: &'a Key) -> impl Iterator<Item = &'a Series> {
+        self.by_key.versions(key, &self.all)
+    }
+
     pub(super) fn iter(&self) -> impl Iterator<Item = &Series> {
         self.all.iter().flatten()
     }

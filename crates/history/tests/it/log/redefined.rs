@@ -268,3 +268,77 @@ fn the_increases_of_a_redefined_histogram_are_its_values() {
 fn the_increases_of_a_redefined_scraped_histogram_are_its_values() {
     check(true);
 }
+
+/// Where a histogram is, and what becomes of its values when it is redefined.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Change {
+    /// The process with the history registers it again.
+    Own,
+    /// The source keeps its values.
+    Converted,
+    /// The source starts from zero.
+    Restarted,
+}
+
+/// Redefines a histogram between two snapshots within a step, and describes the wrong increases.
+fn lost_values(definitions: [u64; 2], change: Change, is_coarse: bool) -> Vec<String> {
+    let dir = TempDir::new();
+    let monitor = Monitor::start(&dir, START, is_coarse);
+    let is_scraped = change != Change::Own;
+    let (random, mut all) = (&mut Random::new(1), Vec::new());
+    // The last snapshot starts a step, so the coarse tier has the one before it.
+    for (definition, length) in definitions.into_iter().zip([7, 23]) {
+        let source = Registry::new();
+        let source_engine = manual_engine_with_clock(&source, &monitor.clock);
+        let waits =
+            Waits::register(if is_scraped { &source } else { &monitor.registry }, definition);
+        if change == Change::Converted {
+            waits.record(&all);
+        }
+        for _ in 0..length - u64::from(!is_scraped) {
+            // The first sample is empty, so PromQL does not extrapolate before it.
+            let is_first = monitor.history.kept().is_none();
+            let new = values(random, if is_first || all.len() >= 100 { 0 } else { 10 });
+            waits.record(&new);
+            all.extend(new);
+            monitor.tick(is_scraped, is_scraped.then(|| Format::Json.scrape(&source_engine)));
+        }
+        if !is_scraped {
+            // The name is free after one more snapshot.
+            waits.unregister();
+            monitor.tick(is_scraped, None);
+        }
+    }
+
+    let (count, sum) = (all.len() as f64, all.iter().sum::<f64>());
+    let below = all.iter().filter(|value| **value <= SHARED_BOUND).count() as f64;
+    let mut results = Vec::new();
+    for (function, selector, expected) in [
+        ("", "_count", count),
+        ("", "_sum", sum),
+        ("", "_bucket{le='+Inf'}", count),
+        ("", "_bucket{le='1.0'}", below),
+        ("histogram_count", "", count),
+        ("histogram_sum", "", sum),
+    ] {
+        let query = format!("{function}(increase(wait_seconds{selector}[10m] offset 1s))");
+        results.push((monitor.evaluate(&query).into_values().sum(), expected, query));
+    }
+    let window = monitor.history.window("wait_seconds", &[], seconds(600)).unwrap();
+    results.push((window.count().unwrap() as f64, count, "the window".to_owned()));
+    results.retain(|(found, expected, _)| (found - expected).abs() > 1e-6);
+    let case = format!("{definitions:?} {change:?}, coarse: {is_coarse}");
+    let describe = |(found, expected, what)| format!("{case}: {what} is {found}, not {expected}");
+    results.into_iter().map(describe).collect()
+}
+
+#[test]
+fn a_redefinition_loses_no_value() {
+    let mut errors = Vec::new();
+    for definitions in [[0, 1], [1, 0], [0, 2], [2, 0], [2, 3], [3, 2]] {
+        for change in [Change::Own, Change::Converted, Change::Restarted] {
+            errors.extend([false, true].map(|it| lost_values(definitions, change, it)).concat());
+        }
+    }
+    assert!(errors.is_empty(), "{}", errors.join("\n"));
+}
