@@ -15,7 +15,7 @@ mod constant;
 pub(crate) mod feed;
 mod index;
 mod labels;
-mod large;
+pub(crate) mod large;
 mod layouts;
 pub(crate) mod loading;
 mod memory;

@@ -28,6 +28,7 @@ use crate::store::series::Series;
 use crate::store::storage::ValueType;
 use crate::store::tier::RowPosition;
 use crate::total::HistogramTotal;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use tachometer_engine::columns::BucketDelta;
 
@@ -124,6 +125,7 @@ impl<'a> Replay<'a> {
         self.states[tier].resize_with(self.store.series().id_count(), SeriesState::default);
         self.pending.grow(self.store.series().id_count());
 
+        self.find_shortened_metrics(ids, row);
         for &number in &row.removed {
             self.end_series(ids[number]);
         }
@@ -154,6 +156,27 @@ impl<'a> Replay<'a> {
         self.store.end_row(tier, previous_time, row.time, std::mem::take(&mut row.slowest));
         self.finish_row(row.time, ids);
         Ok(())
+    }
+
+    /// Finds the metrics that were [thinned](super::thin) out of the previous row. That row has
+    /// none of their series, although `row` shows that some existed.
+    fn find_shortened_metrics(&mut self, ids: &[u32], row: &Row) {
+        let Some(last) = self.last_times[self.tier] else { return };
+        let is_present = |series: &&Series| self.states[self.tier][series.id as usize].is_present;
+        let older =
+            row.added.iter().filter(|it| it.origin == Origin::Continues && it.start_time <= last);
+        let older = older.filter_map(|added| self.store.get(ids[added.number]));
+        let missing = older.filter(|series| !is_present(series));
+        let mut names = BTreeSet::from_iter(missing.map(|series| &series.key.definition.name));
+        if names.is_empty() {
+            return;
+        }
+        for series in self.store.iter().filter(is_present) {
+            names.remove(&series.key.definition.name);
+        }
+        for name in Vec::from_iter(names.into_iter().cloned()) {
+            self.store.mark_shortened(self.tier, name, row.time);
+        }
     }
 
     /// Ends a series after the last complete row.

@@ -33,19 +33,34 @@ impl Recorder {
         for number in store.take_recordings_to_retry() {
             self.end(store, number);
         }
+        let mut new = Vec::new();
         for (labels, _, sample) in samples {
             let Some(value) = sample.as_float() else { continue };
-            match (self.labels.find(labels), is_stale(value)) {
-                (Some(number), false) => store.record(number, value),
-                (Some(number), true) => self.end(store, number),
-                (None, false) => {
-                    store.begin_recording(self.key(labels), LabelMap::<()>::ENTRY_BYTES);
-                    store.record(self.labels.push(labels.clone(), ()), value);
-                }
-                (None, true) => {}
+            if !self.update(store, labels, value) {
+                new.push((labels, value, self.key(labels)));
+            }
+        }
+
+        let starting = new.iter().filter(|(_, value, _)| !is_stale(*value));
+        store.make_space_for_recordings(starting.filter_map(|(.., key)| key.as_ref()));
+        for (labels, value, key) in new {
+            // A series can have several samples.
+            if !self.update(store, labels, value) && !is_stale(value) {
+                store.begin_recording(key, LabelMap::<()>::ENTRY_BYTES);
+                store.record(self.labels.push(labels.clone(), ()), value);
             }
         }
         store.enforce_memory_limit();
+    }
+
+    /// Continues or ends a recording. Returns `false` if there is none with these labels.
+    fn update(&mut self, store: &mut Store, labels: &Labels, value: f64) -> bool {
+        match self.labels.find(labels) {
+            Some(number) if is_stale(value) => self.end(store, number),
+            Some(number) => store.record(number, value),
+            None => return false,
+        }
+        true
     }
 
     /// Ends the series that rules no longer record, before a snapshot taken at `moment` is appended.

@@ -7,6 +7,7 @@ use crate::column::Origin;
 use crate::store::columns::Columns;
 use crate::store::index::Index;
 use crate::store::labels::unshared_bytes;
+use crate::store::large::LargeMetrics;
 use crate::store::policy::{self, Eviction, Rank};
 use crate::store::priority::{Purpose, is_alert};
 use crate::store::series::{Key, Series};
@@ -229,46 +230,49 @@ impl Store {
         chunks
     }
 
-    /// Removes series, as far as `max_eviction` allows, until [`Store::fixed_bytes`] is at most
-    /// `target`. If live series were removed, [`Store::recount_refused`] must be called afterwards.
-    pub(super) fn evict(&mut self, target: usize, max_eviction: Eviction) {
-        self.evict_if(target, max_eviction, |_, _| true);
+    /// Removes ended series that no rule reads, until [`Store::fixed_bytes`] is at most `target`.
+    fn evict_ended(&mut self, target: usize) {
+        self.evict_if(target, &self.large_metrics(), |_, _, eviction| eviction == Eviction::Ended);
     }
 
     /// Removes all series that have ended and that no rule reads.
     #[cfg(test)]
     pub(crate) fn evict_all_ended(&mut self) {
-        self.evict(0, Eviction::Ended);
+        self.evict_ended(0);
     }
 
-    /// Like [`Store::evict`], but considers only the series that satisfy `is_candidate`.
-    fn evict_if(
+    /// Removes series in the order of their [`Rank`], until [`Store::fixed_bytes`] is at most
+    /// `target`. `may_evict` gets each series, with the mildest eviction that may remove it. If live
+    /// series were removed, [`Store::recount_refused`] must be called afterwards.
+    pub(super) fn evict_if(
         &mut self,
         target: usize,
-        max_eviction: Eviction,
-        is_candidate: impl Fn(&Store, &Series) -> bool,
+        large: &LargeMetrics,
+        may_evict: impl Fn(&Store, &Series, Eviction) -> bool,
     ) {
         if self.fixed_bytes() <= target {
             return;
         }
         let now = self.stats.snapshots;
         let step_ms = self.tiers[0].step_ms as u64;
-        let large = self.large_metrics();
 
-        let candidates = self.iter().filter(|series| is_candidate(self, series));
-        let ranked = candidates.map(|series| (Rank::of(series, &large, now, step_ms), series.id));
+        let ranked = self.iter().map(|series| (Rank::of(series, large, now, step_ms), series));
+        let candidates = ranked.filter(|(rank, series)| may_evict(self, series, rank.eviction()));
         // Usually only a few series are evicted, so a heap is faster than sorting all of them.
         let mut victims: BinaryHeap<_> =
-            ranked.filter(|(rank, _)| rank.eviction() <= max_eviction).map(Reverse).collect();
+            candidates.map(|(rank, series)| Reverse((rank, series.id))).collect();
 
         let mut evicted_live = 0;
         while self.fixed_bytes() > target
             && let Some(Reverse((rank, id))) = victims.pop()
         {
             match rank {
-                Rank::LiveUnread(_) | Rank::LiveRead(..) | Rank::LivePaging(_) => evicted_live += 1,
+                Rank::LargeLiveUnread(_)
+                | Rank::LiveUnread(_)
+                | Rank::LiveRead(..)
+                | Rank::LivePaging(_) => evicted_live += 1,
                 Rank::EndedRead { .. } | Rank::EndedPaging { .. } => self.stats.truncations += 1,
-                Rank::EndedUnread { .. } => {}
+                Rank::LargeEndedUnread { .. } | Rank::EndedUnread { .. } => {}
             }
             self.stats.evicted_chunks += self.remove(id);
         }
@@ -289,12 +293,19 @@ impl Store {
     /// Evicts series to bring [`Store::fixed_bytes`] closer to `target`. Returns `true` if a series
     /// was removed.
     ///
-    /// If there are ended series that no rule reads, only those are evicted. Otherwise this evicts
-    /// other series as far as `max_eviction` allows, recounts the refused series and delays their
+    /// If ended series that no rule reads come first in the order of eviction, only those are
+    /// evicted. Otherwise this evicts other series as far as `max_eviction` allows, and delays their
     /// readmission.
     pub(super) fn evict_toward(&mut self, target: usize, max_eviction: Eviction) -> bool {
         let bytes_before = self.fixed_bytes();
-        self.evict(target, Eviction::Ended);
+        let large = self.large_metrics();
+        let spares_small = max_eviction > Eviction::Ended
+            && self
+                .iter()
+                .any(|series| series.purpose == Purpose::Queries && large.contains(series));
+        self.evict_if(target, &large, |_, series, eviction| {
+            eviction == Eviction::Ended && (!spares_small || large.contains(series))
+        });
 
         // A live series without columns has never changed. Evicting it makes no space for rows,
         // because its table entry remains, so it is spared. It must still go before any live series
@@ -313,12 +324,20 @@ impl Store {
             && bytes_before > target
             && self.iter().any(is_removable)
         {
-            self.evict_if(target, max_eviction, is_candidate);
-            self.recount_refused();
-            self.admission.reduced_series_limit = Some(self.fixed_bytes());
-            self.admission.retry_snapshot = self.stats.snapshots + RETRY_SNAPSHOTS_AFTER_EVICTION;
+            self.evict_if(target, &large, |store, series, eviction| {
+                eviction <= max_eviction && is_candidate(store, series)
+            });
+            self.delay_readmission();
         }
         self.fixed_bytes() < bytes_before
+    }
+
+    /// Recounts the refused series after an eviction that made space for rows, and keeps them from
+    /// taking that space again.
+    pub(super) fn delay_readmission(&mut self) {
+        self.recount_refused();
+        self.admission.reduced_series_limit = Some(self.fixed_bytes());
+        self.admission.retry_snapshot = self.stats.snapshots + RETRY_SNAPSHOTS_AFTER_EVICTION;
     }
 
     /// If ended series use too much memory, removes those that ended earliest, so that churn does
@@ -345,7 +364,7 @@ impl Store {
         // Ended series can grow by `slack` before the next count, so start that far below the limit,
         // and make space for as much again.
         if self.fixed_bytes() > live_bytes + limit - slack {
-            self.evict(live_bytes + limit - 2 * slack, Eviction::Ended);
+            self.evict_ended(live_bytes + limit - 2 * slack);
         }
     }
 }

@@ -1,12 +1,18 @@
 //! Makes large metrics give way first, so that a label without bounds does not evict the history of
 //! other metrics.
 //!
-//! A metric is large if the store has more than [`LARGE_FAMILY_SERIES`] of its series. While such
-//! metrics take more than [`policy::LARGE`] of a full store, only they lose their oldest blocks.
-//! They keep their series and the recent rows that rules read, so no sum lacks a part.
+//! A metric is large if it has more than [`LARGE_FAMILY_SERIES`] series, whether they are stored or
+//! refused. It gives way in three ways:
+//!
+//! - While large metrics take more than [`policy::LARGE`] of a full store, only they lose their
+//!   oldest blocks. They keep their series and the recent rows that rules read, so no sum lacks a
+//!   part.
+//! - If that is not enough and series are refused anyway, they lose the series that no rule reads.
+//! - A new series of a small metric displaces theirs, unless those are read for a higher purpose.
 
 use crate::store::columns::Columns;
-use crate::store::series::Series;
+use crate::store::policy::Eviction;
+use crate::store::series::{Key, Series};
 use crate::store::tier::Tier;
 use crate::store::{MIN_RETENTION_MS, Store, policy};
 use foldhash::fast::RandomState;
@@ -15,11 +21,34 @@ use tachometer_engine::limits::LARGE_FAMILY_SERIES;
 
 /// The names of the large metrics of a store.
 #[derive(Debug, Default)]
-pub(super) struct LargeMetrics(HashSet<String, RandomState>);
+pub(crate) struct LargeMetrics(HashSet<String, RandomState>);
 
 impl LargeMetrics {
-    pub(super) fn contains(&self, series: &Series) -> bool {
-        self.0.contains(&series.key.definition.name)
+    /// Adds up `counts`, which are numbers of series with the name of their metric.
+    pub(crate) fn of<'a>(counts: impl Iterator<Item = (&'a str, usize)>) -> LargeMetrics {
+        let mut totals = HashMap::<&str, usize, RandomState>::default();
+        for (name, count) in counts {
+            *totals.entry(name).or_default() += count;
+        }
+        let large = totals.into_iter().filter(|(_, count)| *count > LARGE_FAMILY_SERIES);
+        LargeMetrics(large.map(|(name, _)| name.to_owned()).collect())
+    }
+
+    pub(crate) fn union(mut self, other: LargeMetrics) -> LargeMetrics {
+        self.0.extend(other.0);
+        self
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub(crate) fn has_name(&self, name: &str) -> bool {
+        self.0.contains(name)
+    }
+
+    pub(crate) fn contains(&self, series: &Series) -> bool {
+        self.has_name(&series.key.definition.name)
     }
 }
 
@@ -40,15 +69,42 @@ impl Tier {
 
 impl Store {
     pub(super) fn large_metrics(&self) -> LargeMetrics {
-        if self.series.len() <= LARGE_FAMILY_SERIES {
-            return LargeMetrics::default();
+        self.large_metrics_with(std::iter::empty())
+    }
+
+    /// The metrics that are large if each of `names` gets one more series.
+    fn large_metrics_with<'a>(&'a self, names: impl Iterator<Item = &'a str>) -> LargeMetrics {
+        let families = self.feed.layout.families.iter();
+        let in_layout = families.map(|family| (&*family.definition.name, family.series.len()));
+        let others = self.iter().filter(|series| !series.in_layout);
+        let others = others.map(|series| &*series.key.definition.name).chain(names);
+        LargeMetrics::of(in_layout.chain(others.map(|name| (name, 1))))
+    }
+
+    /// Evicts series of large metrics that no rule reads, as far as the small metrics among `keys`
+    /// need their space.
+    pub(super) fn displace_large_metrics(&mut self, keys: &[&Key], max_bytes: usize) {
+        let limit = self.series_limit(false).saturating_sub(self.series.definition_bytes);
+        let cost = |key: &&Key| self.max_series_bytes(key);
+        if self.fixed_bytes() + keys.iter().map(cost).sum::<usize>() <= limit {
+            return;
         }
-        let mut counts = HashMap::<&str, usize, RandomState>::default();
-        for series in self.iter() {
-            *counts.entry(&series.key.definition.name).or_default() += 1;
+        let large = self.large_metrics_with(keys.iter().map(|key| &*key.definition.name));
+        let small = keys.iter().filter(|key| !large.has_name(&key.definition.name));
+        let needed = small.map(cost).sum::<usize>().min(max_bytes);
+        if needed > 0 && self.evict_large(limit.saturating_sub(needed), &large) {
+            self.recount_refused();
         }
-        let large = counts.into_iter().filter(|(_, count)| *count > LARGE_FAMILY_SERIES);
-        LargeMetrics(large.map(|(name, _)| name.to_owned()).collect())
+    }
+
+    /// Evicts series of `large` that no rule reads, until [`Store::fixed_bytes`] is at most
+    /// `target`. Returns `true` if there were any.
+    fn evict_large(&mut self, target: usize, large: &LargeMetrics) -> bool {
+        let len_before = self.series.len();
+        self.evict_if(target, large, |_, series, eviction| {
+            eviction <= Eviction::NOT_READ && large.contains(series)
+        });
+        self.series.len() < len_before
     }
 
     /// Set if the metric `name` has lost rows that other metrics still have. From this stored time
@@ -58,8 +114,11 @@ impl Store {
         let mut finer_oldest_ms = i64::MAX;
         for tier in &self.tiers {
             let block = tier.first_block_of(name);
-            if block > tier.first_block {
-                let start_ms = tier.block_start(block).or(tier.newest_time())?;
+            let dropped = (block > tier.first_block).then_some(block);
+            let kept_ms = dropped.and_then(|block| tier.block_start(block).or(tier.newest_time()));
+            let loaded_ms = tier.loaded_from_ms.get(name).copied();
+            let loaded_ms = loaded_ms.filter(|time| Some(*time) > tier.oldest_time());
+            if let Some(start_ms) = kept_ms.max(loaded_ms) {
                 return Some(start_ms.min(finer_oldest_ms));
             }
             finer_oldest_ms = finer_oldest_ms.min(tier.oldest_time().unwrap_or(i64::MAX));
@@ -72,22 +131,43 @@ impl Store {
         self.tiers.iter().any(|tier| tier.shortened.values().any(|&block| block > tier.first_block))
     }
 
-    /// Drops the oldest blocks of the large metrics until the store fits, they are within their
-    /// share, or only their recent rows are left.
-    pub(super) fn shorten_large_metrics(&mut self, now: i64) {
+    /// Takes rows and then series from the large metrics, until the store fits or they are within
+    /// their share.
+    pub(super) fn shrink_large_metrics(&mut self, now: i64) {
         let large = self.large_metrics();
-        if large.0.is_empty() {
+        if large.is_empty() {
             return;
         }
-        let all = || self.iter().filter(|series| large.contains(series));
-        let ids = Vec::from_iter(all().map(|series| series.id));
-        let lookback_ms = all().map(|series| i64::from(series.lookback_ms)).max();
+        self.shorten(&large, now);
+        // A store that is being loaded has no layout, so its series are never renumbered here.
+        while self.admission.refused > 0
+            && self.should_shrink(&self.ids_of(&large))
+            && self.evict_large(self.next_eviction_target(), &large)
+        {
+            self.delay_readmission();
+            self.compact();
+        }
+    }
+
+    fn ids_of(&self, large: &LargeMetrics) -> Vec<u32> {
+        self.iter().filter(|series| large.contains(series)).map(|series| series.id).collect()
+    }
+
+    /// Whether the store is too full, and the series `ids` exceed the share of large metrics.
+    fn should_shrink(&self, ids: &[u32]) -> bool {
+        self.bytes() > self.max_bytes() && self.bytes_of(ids) > policy::LARGE.of(self.max_bytes())
+    }
+
+    /// Drops the oldest blocks of the large metrics, at most until only their recent rows are left.
+    fn shorten(&mut self, large: &LargeMetrics, now: i64) {
+        let ids = self.ids_of(large);
+        let all = ids.iter().filter_map(|&id| self.get(id));
+        let lookback_ms = all.map(|series| i64::from(series.lookback_ms)).max();
         let lookback_ms = lookback_ms.min(self.longest_rule_lookback_ms()).unwrap_or(0);
 
         let truncations_before = self.stats.truncations;
-        while self.bytes() > self.max_bytes()
-            && self.bytes_of(&ids) > policy::LARGE.of(self.max_bytes())
-            && let Some((tier, block)) = self.oldest_block_of(&large, now, lookback_ms)
+        while self.should_shrink(&ids)
+            && let Some((tier, block)) = self.oldest_block_of(large, now, lookback_ms)
         {
             for &id in &ids {
                 self.stats.evicted_chunks += self.drop_chunks_before(tier, id, block + 1);

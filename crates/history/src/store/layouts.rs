@@ -2,12 +2,13 @@
 //! admitted to the store, and those that ended or restarted are marked.
 
 use crate::column::Origin;
+use crate::store::large::LargeMetrics;
 use crate::store::policy::Eviction;
 use crate::store::priority::Purpose;
 use crate::store::series::{Key, Series};
 use crate::store::{REFUSED, Store};
 use std::cmp::Ordering;
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use tachometer_engine::columns::{Changes, Identity, Layout, SeriesLayout, is_histogram};
 use tachometer_engine::{Definition, HistogramSnapshot};
@@ -350,34 +351,40 @@ impl Store {
     }
 
     /// Admits the series in `added` that have no ID yet, as far as memory allows. Series that rules
-    /// read are admitted first.
+    /// read are admitted first, and for each purpose those of small metrics.
     fn admit_all(
         &mut self,
         added: &[(LayoutEntry<'_>, Option<u32>)],
         origin_of: impl Fn(&SeriesLayout, Option<u32>) -> Origin,
     ) {
         let cost = self.constant_series_bytes();
-        let purpose_of = |&(entry @ (definition, series), _): &(LayoutEntry<'_>, _)| {
-            let is_candidate = self.feed.ids.get(entry) == REFUSED;
-            is_candidate.then(|| self.priorities.need(definition, &series.labels).purpose)
-        };
-        let purposes = Vec::from_iter(added.iter().map(purpose_of));
-        for (purpose, eviction) in [
-            (Purpose::Pages, Eviction::UpTo(Purpose::Rules)),
-            (Purpose::Rules, Eviction::UpTo(Purpose::Explanations)),
-            (Purpose::Explanations, Eviction::NOT_READ),
-            (Purpose::Queries, Eviction::Ended),
-        ] {
+        let is_new = |(entry, _): &&(LayoutEntry<'_>, _)| self.feed.ids.get(*entry) == REFUSED;
+        let new = Vec::from_iter(added.iter().filter(is_new));
+        // Finding the large metrics visits all series, and matters only if space is short.
+        let all_fit = self.fixed_bytes() + new.len() * cost <= self.series_limit(false);
+        let large =
+            if all_fit || new.is_empty() { LargeMetrics::default() } else { self.large_metrics() };
+
+        let mut classes = BTreeMap::<_, Vec<_>>::new();
+        for &candidate @ ((definition, series), _) in new {
+            let purpose = self.priorities.need(definition, &series.labels).purpose;
+            classes
+                .entry((purpose, !large.has_name(&definition.name)))
+                .or_default()
+                .push(candidate);
+        }
+        for ((purpose, is_small), mut candidates) in classes.into_iter().rev() {
             let limit = self.series_limit(purpose > Purpose::Queries);
-            let candidates = added.iter().zip(&purposes).filter(|(_, own)| **own == Some(purpose));
-            let candidates = Vec::from_iter(candidates.map(|(added, _)| added).take(limit / cost));
-            if !candidates.is_empty() {
-                self.evict(limit.saturating_sub(candidates.len() * cost), eviction);
-            }
+            candidates.truncate(limit / cost);
+            let target = limit.saturating_sub(candidates.len() * cost);
+            self.evict_if(target, &large, |_, series, eviction| {
+                Eviction::for_admission(purpose, is_small, !large.contains(series))
+                    >= Some(eviction)
+            });
 
             let capacity = limit.saturating_sub(self.fixed_bytes()) / cost;
             self.series.reserve_index(candidates.len().min(capacity));
-            for &(entry @ (_, layout_series), stored_id) in candidates {
+            for (entry @ (_, layout_series), stored_id) in candidates {
                 if self.fixed_bytes() + cost > limit {
                     break;
                 }

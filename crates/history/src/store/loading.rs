@@ -73,6 +73,11 @@ impl<'a> Loader<'a> {
         self.0.stats.evicted_chunks += self.0.remove(id);
     }
 
+    /// Notes that a tier lacks the rows of the metric `name` before `time`.
+    pub(crate) fn mark_shortened(&mut self, tier: usize, name: String, time: i64) {
+        self.0.tiers[tier].loaded_from_ms.insert(name, time);
+    }
+
     /// Starts a row. `zero_time` applies only to the tier's first row.
     pub(crate) fn begin_row(
         &mut self,

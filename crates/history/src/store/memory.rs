@@ -201,7 +201,7 @@ impl Store {
     }
 
     /// The target for one step of eviction.
-    fn next_eviction_target(&self) -> usize {
+    pub(super) fn next_eviction_target(&self) -> usize {
         AFTER_EVICTION_STEP.of(self.fixed_bytes())
     }
 
@@ -219,7 +219,7 @@ impl Store {
         let lookback_ms = self.longest_rule_lookback_ms();
         let read_from = lookback_ms.map(|lookback_ms| now - lookback_ms.max(MIN_RETENTION_MS));
         let has_rules = read_from.is_some();
-        self.shorten_large_metrics(now);
+        self.shrink_large_metrics(now);
         while self.bytes() > self.memory.max_bytes {
             let is_droppable = |&index: &usize| {
                 let last = self.tiers[index].oldest_block_end();

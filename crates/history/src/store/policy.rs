@@ -33,8 +33,8 @@ const _: () = assert!(
 pub(super) const RECORDED: Share = Share(1, 4);
 
 /// In a full store, [large](super::large) metrics lose their old rows first, down to this share of
-/// the limit.
-pub(super) const LARGE: Share = Share(1, 4);
+/// the limit. The same holds on a full disk.
+pub(crate) const LARGE: Share = Share(1, 4);
 
 /// Ended series may use this share of the limit, or [`MIN_ENDED_BYTES`] if that is more.
 pub(super) const ENDED: Share = Share(1, 4);
@@ -64,13 +64,33 @@ pub(super) enum Eviction {
 impl Eviction {
     pub(super) const NOT_READ: Eviction = Eviction::UpTo(Purpose::Queries);
     pub(super) const ALL: Eviction = Eviction::UpTo(Purpose::Pages);
+
+    /// Which stored series a new one with this `purpose` may displace. That depends on whether its
+    /// own metric is small, and whether that of the stored series is.
+    pub(super) fn for_admission(
+        purpose: Purpose,
+        is_small: bool,
+        is_stored_small: bool,
+    ) -> Option<Eviction> {
+        match purpose {
+            _ if is_small && !is_stored_small => Some(Eviction::UpTo(purpose)),
+            Purpose::Pages => Some(Eviction::UpTo(Purpose::Rules)),
+            Purpose::Rules => Some(Eviction::UpTo(Purpose::Explanations)),
+            Purpose::Explanations => Some(Eviction::NOT_READ),
+            Purpose::Queries if is_stored_small && !is_small => None,
+            Purpose::Queries => Some(Eviction::Ended),
+        }
+    }
 }
 
 /// A series' place in the order of eviction. Lower ranks are evicted first. Within each variant,
-/// the series of [large](super::large) metrics go first.
+/// the series of [large](super::large) metrics go first. If no rule reads them, even their live
+/// series go before the ended ones of other metrics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Rank {
-    EndedUnread { is_small: bool, last_seen: u64 },
+    LargeEndedUnread { last_seen: u64 },
+    LargeLiveUnread(LiveRank),
+    EndedUnread { last_seen: u64 },
     LiveUnread(LiveRank),
     EndedRead { is_small: bool, last_seen: u64 },
     LiveRead(Purpose, LiveRank),
@@ -99,7 +119,8 @@ impl Rank {
                 serial: Reverse(serial),
             };
             match series.purpose {
-                Purpose::Queries => Rank::LiveUnread(rank),
+                Purpose::Queries if is_small => Rank::LiveUnread(rank),
+                Purpose::Queries => Rank::LargeLiveUnread(rank),
                 Purpose::Pages => Rank::LivePaging(rank),
                 purpose => Rank::LiveRead(purpose, rank),
             }
@@ -108,16 +129,20 @@ impl Rank {
                 Purpose::Pages => Rank::EndedPaging { is_small, last_seen },
                 _ => Rank::EndedRead { is_small, last_seen },
             }
+        } else if is_small {
+            Rank::EndedUnread { last_seen }
         } else {
-            Rank::EndedUnread { is_small, last_seen }
+            Rank::LargeEndedUnread { last_seen }
         }
     }
 
     /// The mildest eviction that may remove the series.
     pub(super) fn eviction(self) -> Eviction {
         match self {
-            Rank::EndedUnread { .. } => Eviction::Ended,
-            Rank::LiveUnread(_) | Rank::EndedRead { .. } => Eviction::NOT_READ,
+            Rank::LargeEndedUnread { .. } | Rank::EndedUnread { .. } => Eviction::Ended,
+            Rank::LargeLiveUnread(_) | Rank::LiveUnread(_) | Rank::EndedRead { .. } => {
+                Eviction::NOT_READ
+            }
             Rank::LiveRead(purpose, _) => Eviction::UpTo(purpose),
             // It gives way only to what pages need more, such as its successor.
             Rank::EndedPaging { .. } => Eviction::UpTo(Purpose::Rules),

@@ -88,6 +88,17 @@ impl Recordings {
 }
 
 impl Store {
+    /// Makes space for recordings that are about to begin, at the expense of large metrics.
+    pub(crate) fn make_space_for_recordings<'a>(&mut self, keys: impl Iterator<Item = &'a Key>) {
+        let new = Vec::from_iter(keys.filter(|key| self.series.find(key).is_none()));
+        if let Some(largest) = new.iter().map(|key| self.max_series_bytes(key)).max()
+            && let Some(left) = RECORDED.of(self.max_bytes()).checked_sub(self.recordings.bytes)
+        {
+            // The last recording may exceed their share.
+            self.displace_large_metrics(&new, left + largest);
+        }
+    }
+
     /// Begins a recording, which gets the next number. If `key` is `None`, its values are discarded.
     /// `writer_bytes` is the memory that the writer needs for each recording.
     pub(crate) fn begin_recording(&mut self, key: Option<Key>, writer_bytes: usize) {

@@ -42,6 +42,8 @@ pub(crate) struct Tier {
     pub(crate) first_block: u32,
     /// The oldest block of each [large](super::large) metric that has lost earlier ones, by name.
     pub(super) shortened: HashMap<String, u32, RandomState>,
+    /// The time of the first loaded row of each metric whose earlier rows the log lacks, by name.
+    pub(super) loaded_from_ms: HashMap<String, i64, RandomState>,
     /// The time at which the new series of the tier's very first row were zero, if it is known.
     pub(crate) zero_time: Option<i64>,
     /// Times of the open block's rows.

@@ -114,3 +114,62 @@ fn the_ended_series_of_a_large_metric_are_evicted_first() {
     let lag = fixture.history.window("lag", &[], HOUR);
     assert_eq!(lag.map(|window| window.series().count()), Ok(1));
 }
+
+#[test]
+fn a_large_metric_that_fills_the_history_makes_space_for_later_series() {
+    let fixture = Fixture::new(1 << 20);
+    let Fixture { registry, history, engine, .. } = &fixture;
+    let rules = "groups: [{name: g, rules: [{record: 'jobs:doubled', expr: 2 * jobs_total}]}]";
+    let rules = RuleManager::builder().file(RuleFile::parse("rules.yml", rules).unwrap());
+    let _rules = rules.start(engine, history).unwrap();
+    let lag = registry.gauge("lag", "Lag.").unwrap();
+    lag.set(7.0);
+    fixture.step();
+    lag.unregister();
+
+    let mut users = 0..;
+    let mut flood = |count: usize| {
+        for user in users.by_ref().take(count) {
+            let logins = registry.metric("logins_total", "Logins.");
+            logins.label("user", user.to_string()).counter().unwrap().inc();
+        }
+        fixture.step();
+    };
+    flood(6_000);
+    assert!(history.series() < 6_000, "the history is full");
+    let (jobs, errors) = (registry.counter("jobs_total", "J."), registry.counter("oops", "O."));
+    let (jobs, errors) = (jobs.unwrap(), errors.unwrap());
+    for _ in 0..5 {
+        jobs.add(2);
+        errors.add(3);
+        flood(10);
+    }
+
+    let increase = |name| history.window(name, &[], HOUR).and_then(|window| window.increase()).ok();
+    let values = [("jobs:doubled", 7), ("lag", 1)].map(|(name, at)| fixture.value(name, at * STEP));
+    assert_eq!(
+        (["jobs_total", "oops"].map(increase), values),
+        ([Some(10), Some(15)], [Some(20.0), Some(7.0)])
+    );
+}
+
+#[test]
+fn a_large_metric_whose_recent_rows_do_not_fit_loses_series_before_others_lose_rows() {
+    const MAX_BYTES: usize = 1 << 20;
+    const STEPS: u64 = 150;
+    let fixture = Fixture::new(MAX_BYTES);
+    let jobs = fixture.registry.counter("jobs_total", "Jobs.").unwrap();
+    let bytes = |user: usize| {
+        let bytes = fixture.registry.metric("bytes_total", "Bytes.");
+        bytes.label("user", user.to_string()).counter().unwrap()
+    };
+    let users: Vec<Counter> = (0..2_500).map(bytes).collect();
+    let mut random = Random::new(1);
+    for _ in 0..STEPS {
+        jobs.inc();
+        users.iter().for_each(|user| user.add(random.below(1 << 40)));
+        fixture.step();
+        assert!(fixture.history.bytes() <= MAX_BYTES);
+    }
+    assert_eq!(fixture.history.window("jobs_total", &[], HOUR).unwrap().increase(), Ok(STEPS));
+}

@@ -1,11 +1,15 @@
 //! Decides which series of a log to keep when they do not all fit in memory.
 //!
 //! The store treats every series as live until the log is loaded, and would keep the oldest. The
-//! series that ended earliest are therefore evicted here, before the store has to choose.
+//! series that ended earliest are therefore evicted here, before the store has to choose. Those of
+//! [large](crate::store::large) metrics go first, even if they have not ended.
 
 use super::{Replay, Row, SeriesState};
 use crate::store::REFUSED;
+use crate::store::large::LargeMetrics;
 use crate::store::policy::AFTER_EVICTION_STEP;
+use crate::store::series::Series;
+use std::cmp::Reverse;
 
 impl Replay<'_> {
     /// Appends the IDs of the series that `row` names to `ids`.
@@ -15,13 +19,20 @@ impl Replay<'_> {
         payload: &[u8],
         row: &Row,
     ) -> Result<(), &'static str> {
-        let mut may_have_ended = true;
+        let mut large = None;
+        // Whether an eviction may still make space for a large metric, and for a small one.
+        let mut may_make_space = [true; 2];
         for named in &row.named {
             let definition = &row.definitions[named.definition];
             let mut id = self.resolver.resolve(&mut self.store, named, definition, payload)?;
-            if id == REFUSED && may_have_ended {
+            if id == REFUSED {
+                let names = row.named.iter().map(|named| &*row.definitions[named.definition].name);
+                let large = large.get_or_insert_with(|| self.large_metrics(names));
+                let is_small = !large.has_name(&definition.name);
+                let may_make_space = &mut may_make_space[usize::from(is_small)];
                 let target = AFTER_EVICTION_STEP.of(self.store.fixed_bytes());
-                may_have_ended = self.evict_ended(row.time, target, ids);
+                *may_make_space =
+                    *may_make_space && self.evict(row.time, target, large, is_small, ids);
                 // The second attempt counts the series again if it still does not fit.
                 self.store.retract_refusal();
                 id = self.resolver.resolve(&mut self.store, named, definition, payload)?;
@@ -48,26 +59,47 @@ impl Replay<'_> {
         if self.store.bytes() > self.store.max_bytes()
             && let Some(target) = self.store.eviction_target()
         {
-            self.evict_ended(time, target, ids);
+            self.evict(time, target, &self.large_metrics(std::iter::empty()), true, ids);
         }
         if self.store.make_space(time) {
             self.forget_evicted(ids);
         }
     }
 
-    /// Evicts series that ended before `time`, earliest first, until the memory of the series is at
-    /// most `target`. Returns whether there were any. Such series have no pending changes.
-    fn evict_ended(&mut self, time: i64, target: usize, ids: &mut [u32]) -> bool {
+    /// The metrics that have many series in the store, or many among `names`.
+    fn large_metrics<'n>(&self, names: impl Iterator<Item = &'n str>) -> LargeMetrics {
+        let stored = self.store.iter().map(|series| (&*series.key.definition.name, 1));
+        LargeMetrics::of(stored).union(LargeMetrics::of(names.map(|name| (name, 1))))
+    }
+
+    /// Evicts series until their memory is at most `target`, and returns whether there were any.
+    /// A large metric displaces only the series of large metrics that ended before `time`. If the
+    /// space `is_for_small` metrics, their other series follow, and then all that ended.
+    fn evict(
+        &mut self,
+        time: i64,
+        target: usize,
+        large: &LargeMetrics,
+        is_for_small: bool,
+        ids: &mut [u32],
+    ) -> bool {
         let states = &self.states[self.tier];
         let is_present = |id: u32| states.get(id as usize).is_some_and(|state| state.is_present);
-        let all =
-            self.store.iter().map(|series| (self.last_seen_ms[series.id as usize], series.id));
-        let mut ended = Vec::from_iter(all.filter(|&(seen, id)| seen < time && !is_present(id)));
-        if ended.is_empty() {
+        let rank = |series: &Series| {
+            let (is_large, seen) = (large.contains(series), self.last_seen_ms[series.id as usize]);
+            let has_ended = seen < time && !is_present(series.id);
+            let may_go = if is_for_small { is_large || has_ended } else { is_large && has_ended };
+            // Of the series that have not ended, the newest go first.
+            let order = if has_ended { Ok((seen, series.id)) } else { Err(Reverse(series.serial)) };
+            may_go.then_some((!is_large, order, series.id))
+        };
+        let mut victims = Vec::from_iter(self.store.iter().filter_map(rank));
+        if victims.is_empty() {
             return false;
         }
-        ended.sort();
-        for (_, id) in ended {
+        victims.sort();
+        self.flush_all();
+        for (.., id) in victims {
             if self.store.fixed_bytes() > target {
                 self.store.evict(id);
             }
