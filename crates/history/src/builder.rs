@@ -75,10 +75,10 @@ impl HistoryBuilder {
     ///
     /// The directory is created if it does not exist. Only one history can use it at a time.
     ///
-    /// It is loaded in the background, and dropping the history waits for that. Until then, a read
-    /// of a range that is not loaded waits up to a minute. Rules and queries of
-    /// `RuleManager::source` wait only during the first half second, unless the engine has a manual
-    /// clock.
+    /// It is loaded in the background. New samples are written once its newest files are loaded, and
+    /// dropping the history waits for that. A read of a range that is not loaded waits up to a
+    /// minute. Rules and queries of `RuleManager::source` wait only during the first half second,
+    /// unless the engine has a manual clock.
     pub fn directory(mut self, path: impl Into<PathBuf>) -> Self {
         self.directory = Some(path.into());
         self

@@ -178,12 +178,13 @@ impl Conditions {
         });
 
         let Some(log) = log else { return };
-        let is_disk_full = last.disk.record(log.evicted_segments, now_ms, report_period_ms);
+        let truncations = log.evicted_segments + log.thinned_segments;
+        let is_disk_full = last.disk.record(truncations, now_ms, report_period_ms);
         let is_expected = status.has_default_tiers && self.disk_bytes == DEFAULT_HISTORY_DISK_BYTES;
         if is_disk_full && is_expected && !std::mem::replace(&mut last.has_logged_disk_limit, true)
         {
             let message = format!(
-                "the history's directory has reached its default limit of {} bytes, and its oldest files are deleted; \
+                "the history's directory has reached its default limit of {} bytes, and its oldest samples are deleted; \
                  to retain more, raise its disk_bytes",
                 self.disk_bytes
             );

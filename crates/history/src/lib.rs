@@ -173,13 +173,16 @@ impl Subscriber for SharedStore {
     fn finish(&self, limit: Duration) -> bool {
         let start = Instant::now();
         let Some(log) = self.log.get() else { return true };
-        // Wait until loading has finished, and then until all rows are written and synced.
-        let has_refused = self.owner.lock_loaded(limit).refused_count() > 0;
+        // Wait until all rows are queued, and then until they are written and synced.
+        let (store, is_writing) = self.owner.lock_writing(limit);
+        let has_refused = store.refused_count() > 0;
+        drop(store);
         let has_refused =
             has_refused || self.conditions.as_ref().is_some_and(Conditions::has_refused_series);
         let is_idle = log.queue.wait_until_written(true, limit.saturating_sub(start.elapsed()));
         let stats = log.queue.stats();
-        is_idle
+        is_writing
+            && is_idle
             && !has_refused
             && stats.failing.is_none()
             && stats.dropped_queue_full + stats.dropped_failed == 0
@@ -317,7 +320,7 @@ impl History {
     /// Returns the times of the oldest retained row and of the latest snapshot, as durations since
     /// the Unix epoch. Returns `None` before the first snapshot.
     ///
-    /// At the memory limit, a metric with more than 1,000 series may have fewer rows. The
+    /// At a size limit, a metric with more than 1,000 series may have fewer rows. The
     /// [bounds](Window::bounds) of its window show how many.
     pub fn kept(&self) -> Option<(Duration, Duration)> {
         let store = self.store();
@@ -355,8 +358,9 @@ impl History {
     fn wait_until_written(&self, sync: bool, limit: Duration) -> Result<(), Error> {
         let Some(log) = self.shared.log.get() else { return Ok(()) };
         let start = Instant::now();
-        self.loaded(limit)?;
-        if !log.queue.wait_until_written(sync, limit.saturating_sub(start.elapsed())) {
+        let is_writing = self.shared.owner.lock_writing(limit).1;
+        if !is_writing || !log.queue.wait_until_written(sync, limit.saturating_sub(start.elapsed()))
+        {
             return Err(Error::TimedOut(limit));
         }
         let Some(reason) = log.queue.stats().failing else { return Ok(()) };

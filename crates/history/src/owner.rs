@@ -5,8 +5,9 @@
 //! which then replaces the temporary one. [`waiting`](crate::waiting) decides who may read
 //! the temporary store.
 //!
-//! If the log is large, the temporary store first gets the log's newest rows. It never writes to
-//! disk, and the loaded store reads those rows again, so no row is stored twice.
+//! If the log is large, the temporary store first gets the log's newest rows, and then writes the
+//! new ones to disk. The loaded store writes only the rows after it has taken over, so no row is
+//! stored twice.
 
 use crate::limits::{HISTORY_PATIENCE, MAX_HISTORY_QUEUE_ROWS, MAX_HISTORY_TIERS};
 use crate::log::LoadReport;
@@ -39,7 +40,7 @@ pub(crate) struct StoreOwner {
     /// Lock order: `store` first, then `series_cache`.
     #[cfg(feature = "promql")]
     series_cache: Mutex<crate::promql::series_cache::SeriesCache>,
-    /// Notified when loading has finished.
+    /// Notified when the store is replaced.
     loading_done: Condvar,
     pub(crate) load_report: OnceLock<LoadReport>,
 }
@@ -81,6 +82,11 @@ impl OwnedStore {
         }
         let after = self.timeline().to_stored_time(after_ms);
         self.tiers()[0].oldest_time().is_some_and(|oldest| oldest <= after)
+    }
+
+    /// Whether new snapshots wait in the backlog before they can be written to disk.
+    fn is_holding_back(&self) -> bool {
+        self.backlog.is_some() && !self.has_sink()
     }
 
     pub(crate) fn append(&mut self, snapshot: &Snapshot) {
@@ -154,8 +160,18 @@ impl StoreOwner {
         self.loading_done.wait_timeout_while(self.lock(), timeout, is_loading)
     }
 
+    /// Locks the store once it passes its rows to the log, or after `timeout` if that is sooner.
+    /// Also returns whether it does.
+    pub(crate) fn lock_writing(&self, timeout: Duration) -> (MutexGuard<'_, OwnedStore>, bool) {
+        let must_wait = |store: &mut OwnedStore| store.is_holding_back();
+        let store = self.loading_done.wait_timeout_while(self.lock(), timeout, must_wait);
+        let is_writing = !store.is_holding_back();
+        (store, is_writing)
+    }
+
     /// Locks the store to append a newly published snapshot, and adds that snapshot to the backlog
-    /// if loading is in progress. Also returns the number of snapshots dropped from a full backlog.
+    /// if loading is in progress. Also returns the number of snapshots that a full backlog has
+    /// dropped before they were written.
     pub(crate) fn lock_for_append(&self) -> (MutexGuard<'_, OwnedStore>, u64) {
         let mut store = self.lock();
         let capacity_bytes = store.max_bytes() / BACKLOG_DIVISOR;
@@ -182,16 +198,18 @@ impl StoreOwner {
         backlog.items.push(BacklogItem::Snapshot(backlog.engine.latest()));
         let count_before = backlog.snapshot_count();
         if is_full(backlog) {
-            let mut keep = false;
+            let mut number = 0;
             // Snapshots are cumulative, so dropping every other one only lowers the resolution.
-            // The output of recording rules is kept or dropped with the snapshot before it.
+            // The newest stays, because the loaded store must end where this one does. The output
+            // of recording rules is kept or dropped with the snapshot before it.
             backlog.items.retain(|item| {
-                keep ^= matches!(item, BacklogItem::Snapshot(_));
-                keep
+                number += usize::from(matches!(item, BacklogItem::Snapshot(_)));
+                number % 2 == 1 || number == 0 || number == count_before
             });
         }
         let dropped = (count_before - backlog.snapshot_count()) as u64;
-        (store, dropped)
+        let unwritten = if store.has_sink() { 0 } else { dropped };
+        (store, unwritten)
     }
 
     /// Makes `recent`, which has the newest rows of the log, the temporary store. The backlog is
@@ -214,6 +232,7 @@ impl StoreOwner {
         }
         let previous = std::mem::replace(&mut *store, recent);
         drop(store);
+        self.loading_done.notify_all();
         drop(previous);
     }
 
@@ -251,6 +270,9 @@ impl StoreOwner {
                 *self.series_cache() = Default::default();
             }
             loaded.store.priorities_mut().copy_from(store.priorities());
+            if store.has_sink() {
+                loaded.store.take_over_from(&mut store.store);
+            }
             let temporary_store = std::mem::replace(&mut *store, loaded);
             drop(store);
             self.loading_done.notify_all();
@@ -259,10 +281,11 @@ impl StoreOwner {
         }
     }
 
-    /// Whether no snapshot is waiting to be appended to the loaded store.
-    pub(crate) fn is_backlog_empty(&self) -> bool {
-        let is_empty =
-            |backlog: &Backlog| backlog.items.is_empty() && backlog.start.latest.is_none();
-        self.lock().backlog.as_ref().is_none_or(is_empty)
+    /// Whether any snapshot will reach the disk only if loading continues.
+    pub(crate) fn has_unwritten_snapshots(&self) -> bool {
+        let has_any =
+            |backlog: &Backlog| !backlog.items.is_empty() || backlog.start.latest.is_some();
+        let store = self.lock();
+        store.is_holding_back() && store.backlog.as_ref().is_some_and(has_any)
     }
 }

@@ -149,6 +149,26 @@ impl Store {
         }
     }
 
+    /// Lets this store's sink continue after that of `other`, which has had the same snapshots up to
+    /// now, or more of them.
+    pub(crate) fn take_over_from(&mut self, other: &mut Store) {
+        for tier in 1..self.tiers.len() {
+            // The next row of a tier holds the changes since its last one. If the stores differ in
+            // that row, give both a row for the last snapshot.
+            if self.tiers[tier].newest_time() != other.tiers[tier].newest_time() {
+                for store in [&mut *self, &mut *other] {
+                    if let Some(now) = store.timeline.last() {
+                        store.pass_unstored_values(tier..tier + 1, now);
+                    }
+                }
+            }
+        }
+        if let Some(sink) = &mut self.sink {
+            sink.take_over();
+        }
+        self.enforce_memory_limit();
+    }
+
     /// The sequence number of the last snapshot that all tiers have stored.
     fn last_common_snapshot(&self) -> u64 {
         self.tiers.iter().map(|tier| tier.last_snapshot).min().unwrap_or_default()

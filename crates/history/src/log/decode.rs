@@ -7,6 +7,7 @@ use super::encode::{KINDS, UNITS, flags};
 use crate::column::Origin;
 use crate::float_histogram;
 use crate::limits::MAX_SHARED_LABEL_SETS;
+use crate::store::large::LargeMetrics;
 use crate::store::storage::ValueType;
 use std::collections::{HashMap, HashSet};
 use std::ops::Range;
@@ -102,6 +103,8 @@ pub(super) struct Row {
     pub(super) zero_time: Option<i64>,
     /// The definitions of this row and of the segment's earlier rows.
     pub(super) definitions: Vec<Arc<Definition>>,
+    /// The number of series that the segment has named so far, for each of `definitions`.
+    series_counts: Vec<usize>,
     pub(super) named: Vec<NamedSeries>,
     pub(super) removed: Vec<usize>,
     pub(super) added: Vec<AddedSeries>,
@@ -110,6 +113,14 @@ pub(super) struct Row {
     /// The histograms that changed, with the positions of their deltas in the payload.
     pub(super) deltas: Vec<(usize, Range<usize>)>,
     pub(super) slowest: Vec<SlowOperation>,
+}
+
+impl Row {
+    /// The metrics that are large in the segment, up to this row.
+    pub(super) fn large_metrics(&self) -> LargeMetrics {
+        let names = self.definitions.iter().map(|definition| &*definition.name);
+        LargeMetrics::of(names.zip(self.series_counts.iter().copied()))
+    }
 }
 
 /// Interns decoded definitions and label sets, so that they are shared across series and segments.
@@ -281,6 +292,8 @@ impl Decoder {
 
         let number = if flag_bits & flags::NAMED != 0 {
             let index = definition_index(input, names, &mut row.definitions)?;
+            row.series_counts.resize(row.definitions.len(), 0);
+            row.series_counts[index] += 1;
             let definition = &row.definitions[index];
             let labels_len = encoded_labels(input)?.len();
             let value_type = ValueType::of(definition.kind);

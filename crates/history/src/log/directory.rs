@@ -1,18 +1,16 @@
-//! Creates and locks the log's directory, loads its segment files, and hands them to a writer.
+//! Creates and locks the log's directory, and lists its segment files.
 
 use super::format::{self, HeaderError};
-use super::load::{LoadReport, SegmentReader, replay};
-use super::writer::{Segment, TierFiles, Writer};
-use super::{Log, LogSettings};
-use crate::store::Store;
+use super::load::{LoadReport, SegmentReader};
+use super::thin;
+use super::writer::Segment;
 use std::fmt::Display;
 use std::fs::{DirEntry, File, OpenOptions};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
-use std::time::Instant;
 use tachometer_engine::Error;
 use tachometer_records::{
-    LockedFile, StopReason, create_private_directory, is_transient, lock_owner, open_or_create,
+    LockedFile, create_private_directory, is_transient, lock_owner, open_or_create,
 };
 use tachometer_support::uninherited::Uninherited;
 
@@ -23,14 +21,14 @@ const LOCK_FILE_NAME: &str = "tachometer-history.lock";
 /// A directory that this process has locked.
 #[derive(Debug)]
 pub(crate) struct Directory {
-    lock: Uninherited<LockedFile>,
+    pub(super) lock: Uninherited<LockedFile>,
     /// Sorted by segment number, which is the order of creation.
-    segments: Vec<SegmentReader>,
+    pub(super) segments: Vec<SegmentReader>,
     /// Unreadable segments, which still count towards the size limit.
-    unreadable: Vec<Segment>,
+    pub(super) unreadable: Vec<Segment>,
     /// The number that the next new segment will get.
-    next_number: u64,
-    report: LoadReport,
+    pub(super) next_number: u64,
+    pub(super) report: LoadReport,
 }
 
 /// Describes a failed `attempt` on `path`, with advice for the common causes.
@@ -94,6 +92,9 @@ impl Directory {
             Err(reason) => return Ok(Err(reason)),
         };
 
+        // The previous owner may have been killed while it thinned a segment.
+        let _ = std::fs::remove_file(path.join(thin::TEMPORARY_NAME));
+
         // List the files again: the previous owner may have changed them before it unlocked.
         let names = file_names(path)?;
         let with_number = |name: String| Some((format::number_of(&name)?, name));
@@ -136,94 +137,12 @@ impl Directory {
                     HeaderError::Damaged => {
                         // The age of the rows is unknown, so the segment never expires. It is
                         // deleted only to stay within the size limit.
-                        self.unreadable.push(Segment::new(path, length, i64::MAX, 0));
+                        self.unreadable.push(Segment::new(path, length, 0));
                     }
                 }
             }
         }
         Ok(())
-    }
-
-    /// Loads the newest segments of the finest tier into the empty `store`, until they amount to
-    /// `bytes`. The result has no log, and the directory is not changed.
-    ///
-    /// Returns `None` if the other segments are no larger than `bytes`, because loading everything
-    /// is then nearly as quick. Also gives up if `is_cancelled` returns `true`, or if a file cannot
-    /// be opened a second time. [`Directory::load`] reports any damage.
-    pub(crate) fn load_recent(
-        &self,
-        mut store: Store,
-        bytes: u64,
-        is_cancelled: &dyn Fn() -> bool,
-    ) -> Option<Store> {
-        let mut recent = Vec::new();
-        let mut recent_bytes = 0;
-        for segment in self.segments.iter().rev().filter(|segment| segment.header.is_finest) {
-            if recent_bytes >= bytes {
-                break;
-            }
-            recent_bytes += segment.length;
-            recent.push(segment);
-        }
-        let total_bytes: u64 = self.segments.iter().map(|segment| segment.length).sum();
-        if recent.is_empty() || total_bytes - recent_bytes <= bytes {
-            return None;
-        }
-
-        let mut readers = Vec::new();
-        for segment in recent {
-            let file = File::open(&segment.path).ok()?;
-            readers.push(SegmentReader::new(&segment.path, file, segment.length).ok()?.ok()?);
-        }
-        replay(&mut store, &mut readers, &mut |_| !is_cancelled())?.resume(&mut []);
-        Some(store)
-    }
-
-    /// Loads the segments into the empty `store`, and attaches a log that appends to the directory.
-    /// Stops and returns `None` as soon as `is_cancelled` returns `true`.
-    pub(super) fn load(
-        self,
-        store: &mut Store,
-        settings: LogSettings,
-        is_cancelled: &dyn Fn() -> bool,
-    ) -> Option<(LoadReport, Writer)> {
-        let Directory { lock, mut segments, unreadable, next_number, mut report } = self;
-        let start = Instant::now();
-        let mut log = Log::new(store, &settings);
-        let replay = replay(store, &mut segments, &mut |_| !is_cancelled())?;
-        report.rows = replay.rows;
-        replay.resume(&mut log.encoders);
-        store.set_sink(Box::new(log));
-
-        let mut tiers: Vec<_> =
-            store.tiers().iter().map(|tier| TierFiles::new(tier.step_ms, tier.span_ms)).collect();
-        // Collects the segments that match no tier of `store`. Its own step and span are unused.
-        let mut unmatched = TierFiles::new(0, 0);
-        for segment in segments {
-            let mut bytes = segment.length;
-            if let Some(stopped) = &segment.stopped {
-                report.record_damage(&segment.path, segment.read_until, segment.length, stopped);
-                // Discard the partial record at the end.
-                if matches!(stopped, StopReason::Torn)
-                    && segment.reader.set_len(segment.read_until).is_ok()
-                {
-                    bytes = segment.read_until;
-                }
-            }
-            let files = segment.tier(store).map_or(&mut unmatched, |tier| &mut tiers[tier]);
-            // A segment without a readable row has no known age.
-            let last_time = store.timeline().without_gaps(segment.last_time.unwrap_or(i64::MAX));
-            let (path, span_ms) = (segment.path, segment.header.span_ms);
-            files.segments.push_back(Segment::new(path, bytes, last_time, span_ms));
-        }
-        unmatched.segments.extend(unreadable);
-        // The writer deletes from the front, and these segments have different spans or no age.
-        let expiry = |segment: &Segment| segment.last_time.saturating_add(segment.span_ms);
-        unmatched.segments.make_contiguous().sort_by_key(expiry);
-        tiers.push(unmatched);
-
-        report.time = start.elapsed();
-        Some((report, Writer { settings, tiers, next_number, _lock: lock }))
     }
 }
 

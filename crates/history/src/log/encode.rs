@@ -32,11 +32,14 @@ use crate::store::series::Key;
 use crate::store::sink::Value;
 use std::collections::HashMap;
 use std::sync::Arc;
+use tachometer_engine::limits::LARGE_FAMILY_SERIES;
 use tachometer_engine::{Definition, Kind, SlowOperation, Unit};
 use tachometer_support::varint;
 
 /// The flags of an added series.
 pub(super) mod flags {
+    use crate::column::Origin;
+
     /// The series' definition and labels follow.
     pub(crate) const NAMED: u8 = 1;
     /// The series started from zero after the previous row.
@@ -48,6 +51,16 @@ pub(super) mod flags {
     /// The newly named series is the sum of a summary.
     pub(crate) const SUMMARY_SUM: u8 = 16;
     pub(crate) const ALL: u8 = 31;
+
+    /// The flags that say how a series starts.
+    pub(crate) fn of(origin: Origin, is_start_unknown: bool) -> u8 {
+        let origin = match origin {
+            Origin::Continues => 0,
+            Origin::New => NEW,
+            Origin::Unknown => UNKNOWN,
+        };
+        origin | if is_start_unknown { START_UNKNOWN } else { 0 }
+    }
 }
 
 /// The index of a kind in this list is its code in the file, so the order must not change.
@@ -102,7 +115,7 @@ impl SeriesInLog {
 
 /// An encoded list of series, which is one part of a row.
 #[derive(Debug, Default)]
-struct SeriesList {
+pub(super) struct SeriesList {
     bytes: Vec<u8>,
     count: u64,
     /// The last series number that was written, or -1. The next one is encoded relative to it.
@@ -110,18 +123,59 @@ struct SeriesList {
 }
 
 impl SeriesList {
-    fn clear(&mut self) {
+    pub(super) fn clear(&mut self) {
         self.bytes.clear();
         self.count = 0;
         self.last_number = -1;
     }
 
     /// Adds the series `number`, and returns the buffer to which its data is appended.
-    fn push(&mut self, number: u32) -> &mut Vec<u8> {
+    pub(super) fn push(&mut self, number: u32) -> &mut Vec<u8> {
         put_signed(&mut self.bytes, i64::from(number) - self.last_number - 1);
         self.last_number = i64::from(number);
         self.count += 1;
         &mut self.bytes
+    }
+
+    /// Adds the change of a scalar from the bits `last` to `bits`.
+    #[inline]
+    pub(super) fn push_scalar(&mut self, number: u32, last: u64, bits: u64, is_float: bool) {
+        if is_float {
+            put_float(self.push(number), bits, last);
+        } else {
+            put_signed(self.push(number), bits.wrapping_sub(last) as i64);
+        }
+    }
+
+    /// Like [`SeriesList::push`], for an added series that the segment has named before.
+    pub(super) fn push_added(&mut self, flag_bits: u8, number: u32) -> &mut Vec<u8> {
+        self.bytes.push(flag_bits);
+        self.push(number)
+    }
+
+    /// Adds a series that gets the next number, and returns the buffer to which its labels are
+    /// appended.
+    pub(super) fn push_named(
+        &mut self,
+        flag_bits: u8,
+        definitions: &mut Definitions,
+        definition: &Arc<Definition>,
+        is_summary_sum: bool,
+    ) -> &mut Vec<u8> {
+        self.count += 1;
+        let summary_sum = if is_summary_sum { flags::SUMMARY_SUM } else { 0 };
+        self.bytes.push(flag_bits | flags::NAMED | summary_sum);
+        definitions.encode(&mut self.bytes, definition);
+        &mut self.bytes
+    }
+}
+
+/// Appends a row, up to its slowest operations. `lists` are the removed, added and changed series.
+pub(super) fn put_row(out: &mut Vec<u8>, elapsed_ms: i64, lists: [&SeriesList; 3]) {
+    put_signed(out, elapsed_ms);
+    for list in lists {
+        varint::put(out, list.count);
+        out.extend_from_slice(&list.bytes);
     }
 }
 
@@ -130,9 +184,7 @@ impl SeriesList {
 pub(super) struct Encoder {
     /// Indexed by the store's series ID.
     series: Vec<SeriesInLog>,
-    /// The definitions written to this segment, each with its number, keyed by address. Holding the
-    /// `Arc` keeps the address from being reused.
-    definitions: HashMap<usize, (u32, Arc<Definition>), foldhash::fast::RandomState>,
+    pub(super) definitions: Definitions,
     /// The number of segments started so far.
     segment: u32,
     /// The next series number, which is also how many series have their names in this segment.
@@ -173,7 +225,7 @@ impl Encoder {
             self.first_row_bytes = 0;
             self.first_time = time;
             self.last_time = 0;
-            self.definitions.clear();
+            self.definitions = Definitions::default();
             self.removed.clear();
         }
         self.time = time;
@@ -243,36 +295,26 @@ impl Encoder {
         if was_present && known_origin == Some(Origin::Continues) {
             match value {
                 Value::Scalar { bits, .. } if bits == state.last_value => {}
-                Value::Scalar { bits, is_float: true } => {
-                    put_float(self.changed.push(state.number), bits, state.last_value);
-                }
-                Value::Scalar { bits, is_float: false } => {
-                    let difference = bits.wrapping_sub(state.last_value) as i64;
-                    put_signed(self.changed.push(state.number), difference);
+                Value::Scalar { bits, is_float } => {
+                    self.changed.push_scalar(state.number, state.last_value, bits, is_float);
                 }
                 Value::Histogram(_, delta) if delta.is_empty() => {}
                 Value::Histogram(_, delta) => put_delta(self.changed.push(state.number), delta),
             }
         } else {
-            let mut flag_bits = match origin {
-                Origin::Continues => 0,
-                Origin::New => flags::NEW,
-                Origin::Unknown => flags::UNKNOWN,
-            };
-            flag_bits |= if state.is_start_unknown { flags::START_UNKNOWN } else { 0 };
-            if let Some(key) = key {
-                flag_bits |= if key.is_summary_sum { flags::SUMMARY_SUM } else { 0 };
+            let flag_bits = flags::of(origin, state.is_start_unknown);
+            let out = if let Some(Key { definition, labels, is_summary_sum }) = key {
                 state.segment = self.segment;
                 state.number = self.next_number;
                 self.next_number += 1;
-                self.added.count += 1;
-                self.added.bytes.push(flag_bits | flags::NAMED);
-                encode_key(&mut self.added.bytes, &mut self.definitions, key);
+                let definitions = &mut self.definitions;
+                let out =
+                    self.added.push_named(flag_bits, definitions, definition, *is_summary_sum);
+                put_labels(out, labels);
+                out
             } else {
-                self.added.bytes.push(flag_bits);
-                self.added.push(state.number);
-            }
-            let out = &mut self.added.bytes;
+                self.added.push_added(flag_bits, state.number)
+            };
             let age_ms = match (origin, self.zero_time) {
                 // Write at least 1 even if the clock has not advanced, because the decoder takes an
                 // age of 0 to mean that there is no zero time.
@@ -294,11 +336,8 @@ impl Encoder {
     /// Finishes the row and appends it to `out`. Returns `true` if it is the first of a segment.
     pub(super) fn end(&mut self, out: &mut Vec<u8>, slowest: &[SlowOperation]) -> bool {
         let row_start = out.len();
-        put_signed(out, self.time.wrapping_sub(self.last_time));
-        for list in [&self.removed, &self.added, &self.changed] {
-            varint::put(out, list.count);
-            out.extend_from_slice(&list.bytes);
-        }
+        let lists = [&self.removed, &self.added, &self.changed];
+        put_row(out, self.time.wrapping_sub(self.last_time), lists);
         super::slowest::encode(out, self.time, slowest);
 
         self.last_time = self.time;
@@ -356,33 +395,41 @@ impl Encoder {
         let lists = [&self.removed, &self.added, &self.changed];
         let list_bytes: usize = lists.iter().map(|list| list.bytes.capacity()).sum();
         let series_bytes = self.series.capacity() * size_of::<SeriesInLog>();
-        list_bytes + series_bytes + self.definitions.capacity() * 32
+        list_bytes + series_bytes + self.definitions.written.capacity() * 32
     }
 }
 
-/// Encodes the definition and labels of a series. A definition is written in full only on its first
-/// use in the segment. After that, its number in `definitions` is enough.
-fn encode_key(
-    out: &mut Vec<u8>,
-    definitions: &mut HashMap<usize, (u32, Arc<Definition>), foldhash::fast::RandomState>,
-    key: &Key,
-) {
-    let next_number = definitions.len() as u32;
-    let address = Arc::as_ptr(&key.definition).addr();
-    let (number, definition) =
-        &*definitions.entry(address).or_insert_with(|| (next_number, key.definition.clone()));
-    varint::put(out, u64::from(*number));
-    if *number == next_number {
-        put_text(out, &definition.name);
-        put_text(out, &definition.help);
-        out.push(code(&KINDS, &definition.kind));
-        out.push(code(&UNITS, &definition.unit));
-        out.push(definition.precision.figures());
-        if definition.kind == Kind::FloatHistogram {
-            let bounds = definition.buckets.bounds(definition.unit);
-            varint::put(out, bounds.len() as u64);
-            out.extend(bounds.iter().flat_map(|bound| bound.to_le_bytes()));
+/// The definitions that a segment has.
+#[derive(Debug, Default)]
+pub(super) struct Definitions {
+    /// The number of each definition and how many series have it, keyed by its address. Holding the
+    /// `Arc` keeps the address from being reused.
+    written: HashMap<usize, (u32, u32, Arc<Definition>), foldhash::fast::RandomState>,
+    /// Whether any of them belongs to a [large](crate::store::large) metric.
+    pub(super) has_large_metric: bool,
+}
+
+impl Definitions {
+    /// Encodes the definition of a series. It is written in full only on its first use in the
+    /// segment. After that, its number is enough.
+    fn encode(&mut self, out: &mut Vec<u8>, definition: &Arc<Definition>) {
+        let next_number = self.written.len() as u32;
+        let entry = self.written.entry(Arc::as_ptr(definition).addr());
+        let (number, series, _) = entry.or_insert_with(|| (next_number, 0, definition.clone()));
+        *series += 1;
+        self.has_large_metric |= *series as usize > LARGE_FAMILY_SERIES;
+        varint::put(out, u64::from(*number));
+        if *number == next_number {
+            put_text(out, &definition.name);
+            put_text(out, &definition.help);
+            out.push(code(&KINDS, &definition.kind));
+            out.push(code(&UNITS, &definition.unit));
+            out.push(definition.precision.figures());
+            if definition.kind == Kind::FloatHistogram {
+                let bounds = definition.buckets.bounds(definition.unit);
+                varint::put(out, bounds.len() as u64);
+                out.extend(bounds.iter().flat_map(|bound| bound.to_le_bytes()));
+            }
         }
     }
-    put_labels(out, &key.labels);
 }

@@ -60,10 +60,31 @@ pub(crate) struct SegmentReader<R = File> {
     checksum: Checksum,
     /// The time of the last row that was read, in milliseconds.
     pub(super) last_time: Option<i64>,
+    /// Whether the rows that were read have a [large](crate::store::large) metric.
+    pub(super) has_large_metric: bool,
     /// The offset at which the rows that were read end.
     pub(super) read_until: u64,
     /// The reason why reading stopped before the end of the segment, if it did.
     pub(crate) stopped: Option<StopReason>,
+}
+
+impl SegmentReader {
+    /// Opens a segment whose header was valid before.
+    pub(super) fn reopen(path: &Path) -> io::Result<SegmentReader> {
+        let file = File::open(path)?;
+        let length = file.metadata()?.len();
+        SegmentReader::new(path, file, length)?.map_err(|error| io::Error::other(error.to_string()))
+    }
+
+    /// Whether the first row is intact.
+    pub(super) fn has_row(mut self) -> bool {
+        let mut has_row = false;
+        self.scan(|_| {
+            has_row = true;
+            Err("one row is enough")
+        });
+        has_row
+    }
 }
 
 impl<R: Read> SegmentReader<R> {
@@ -82,6 +103,7 @@ impl<R: Read> SegmentReader<R> {
             reader,
             checksum: Checksum::chained(&bytes),
             last_time: None,
+            has_large_metric: false,
             read_until: HEADER_BYTES as u64,
             stopped: None,
         }))
@@ -154,6 +176,7 @@ pub(super) fn replay<'a>(
             return None;
         }
         segment.last_time = last_time;
+        segment.has_large_metric = !row.large_metrics().is_empty();
         bytes_read = bytes_after_segment;
     }
     Some(replay)

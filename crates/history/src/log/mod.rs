@@ -11,9 +11,10 @@
 //!   slowest operations that a row stores.
 //! - [`format`]: a segment's header.
 //! - [`thread`]: opens and loads the directory, then runs the writer.
-//! - [`queue`], [`writer`]: move rows from the aggregator to the disk, within the size limit.
-//! - [`directory`], [`load`], [`replay`]: load a directory into the store; [`read_only`]: loads
-//!   another process's directory without writing to it.
+//! - [`queue`], [`writer`]: move rows from the aggregator to the disk, within the size limit;
+//!   [`thin`]: removes large metrics from old segments.
+//! - [`directory`], [`startup`], [`load`], [`replay`]: load a directory into the store;
+//!   [`read_only`]: loads another process's directory without writing to it.
 //! - [`resolve`], [`pending`], [`deltas`]: find the series of a row, and turn rows into columns.
 
 mod codec;
@@ -29,7 +30,9 @@ mod read_only;
 mod replay;
 mod resolve;
 mod slowest;
+mod startup;
 mod status;
+mod thin;
 mod thread;
 mod writer;
 
@@ -40,13 +43,12 @@ pub(super) use format::Header;
 pub(super) use load::{LoadReport, SegmentReader};
 pub(super) use queue::{LogStats, Queue};
 pub(super) use read_only::{load_read_only, load_segments};
+#[cfg(all(test, feature = "promql"))]
+pub(super) use startup::Startup;
 pub(super) use thread::{LogSettings, LogThread};
 
 use crate::column::Origin;
-use crate::limits::{
-    HISTORY_SPAN_SEGMENTS, MAX_HISTORY_RECORD_BYTES, MAX_SEGMENT_BYTES, MIN_SEGMENT_BYTES,
-    SEGMENTS_PER_LOG,
-};
+use crate::limits::{HISTORY_SPAN_SEGMENTS, MAX_HISTORY_RECORD_BYTES};
 use crate::store::Store;
 use crate::store::compaction::Renumbering;
 use crate::store::sink::{RowSink, Value};
@@ -57,9 +59,21 @@ use std::sync::Arc;
 use tachometer_engine::SlowOperation;
 use tachometer_records::HEADER_BYTES;
 
+/// Which store a [`Log`] belongs to. Only one of them writes at a time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Role {
+    /// The store that has only the newest rows. It lacks the earlier gaps, so it cannot tell the
+    /// age of a row.
+    Recent,
+    /// The loaded store while it catches up with rows that the recent store has written.
+    Standby,
+    Loaded,
+}
+
 /// The aggregator's side of a log that is open for writing.
 #[derive(Debug)]
 struct Log {
+    role: Role,
     /// One per tier.
     encoders: Vec<Encoder>,
     /// The maximum duration of a segment in each tier, in milliseconds.
@@ -70,14 +84,14 @@ struct Log {
 }
 
 impl Log {
-    fn new(store: &Store, settings: &LogSettings) -> Log {
-        let segment_bytes = (settings.disk_bytes / SEGMENTS_PER_LOG) as usize;
+    fn new(store: &Store, settings: &LogSettings, role: Role) -> Log {
         let durations =
             store.tiers().iter().map(|tier| (tier.span_ms / HISTORY_SPAN_SEGMENTS).max(1));
         Log {
+            role,
             encoders: store.tiers().iter().map(|_| Encoder::default()).collect(),
             max_durations: durations.collect(),
-            segment_bytes: segment_bytes.clamp(MIN_SEGMENT_BYTES, MAX_SEGMENT_BYTES),
+            segment_bytes: settings.segment_bytes(),
             queue: settings.queue.clone(),
         }
     }
@@ -87,7 +101,9 @@ impl RowSink for Log {
     /// The first row of a segment lists all series.
     fn begin_row(&mut self, tier: usize, time: i64, zero_time: Option<i64>) -> bool {
         let encoder = &mut self.encoders[tier];
-        let Some(starts_segment) = self.queue.admit_row(tier) else {
+        let is_writing = self.role != Role::Standby;
+        let Some(starts_segment) = is_writing.then(|| self.queue.admit_row(tier, time)).flatten()
+        else {
             encoder.skip_row(time);
             return false;
         };
@@ -135,7 +151,14 @@ impl RowSink for Log {
             let backoff = true;
             return self.queue.record_write_failure(tier, reason, backoff);
         }
-        self.queue.push(QueuedRow { tier, time, starts_segment, record });
+        let time = (self.role == Role::Loaded).then_some(time);
+        let has_large_metric = encoder.definitions.has_large_metric;
+        self.queue.push(QueuedRow { tier, time, starts_segment, has_large_metric, record });
+    }
+
+    /// No row has been recorded yet, so the next row of each tier starts a segment.
+    fn take_over(&mut self) {
+        self.role = Role::Loaded;
     }
 
     fn forget(&mut self, id: u32) {

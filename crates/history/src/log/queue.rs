@@ -11,13 +11,16 @@ use tachometer_engine::resources::{Claim, MemoryPart};
 use tachometer_support::sync::{Condvar, Mutex, MutexGuard};
 
 /// A queued row.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct QueuedRow {
     pub(super) tier: usize,
-    /// The time of the row in milliseconds, which determines when its segment expires.
-    pub(super) time: i64,
+    /// The time of the row in milliseconds, which determines when its segment expires. It is
+    /// `None` while the log is being loaded.
+    pub(super) time: Option<i64>,
     /// Whether the row starts a segment.
     pub(super) starts_segment: bool,
+    /// Whether the row's segment has a [large](crate::store::large) metric so far.
+    pub(super) has_large_metric: bool,
     /// The payload, preceded by space for its frame header.
     pub(super) record: Vec<u8>,
 }
@@ -39,6 +42,8 @@ pub(crate) struct LogStats {
     pub(crate) expired_segments: u64,
     /// The number of segments deleted before they expired, because of the size limit.
     pub(crate) evicted_segments: u64,
+    /// The number of segments that lost their large metrics because of the size limit.
+    pub(crate) thinned_segments: u64,
     /// The number of failed attempts to open, write, sync or delete.
     pub(crate) errors: u64,
     /// The reason why a tier's last write, or the last sync, failed.
@@ -57,6 +62,8 @@ struct TierStatus {
     reason: Option<String>,
     /// The end of the backoff after a failed write.
     retry_at: Option<Instant>,
+    /// The stored time of the last row that was admitted.
+    last_time: Option<i64>,
 }
 
 #[derive(Debug, Default)]
@@ -110,12 +117,17 @@ impl Queue {
     /// If the row is rejected, counts it as dropped and returns `None`. Otherwise returns
     /// `Some(starts_segment)`, which is `true` if the row must start a segment because earlier rows
     /// are missing.
-    pub(super) fn admit_row(&self, tier: usize) -> Option<bool> {
+    pub(super) fn admit_row(&self, tier: usize, time: i64) -> Option<bool> {
         let mut state = self.lock();
         let state = &mut *state;
         let is_full =
             state.rows.len() >= MAX_HISTORY_QUEUE_ROWS || state.queued_bytes >= self.claim.limit();
         let status = &mut state.tiers[tier];
+        // A row that is not later than the last would make its segment unreadable. The loaded store
+        // can be a few milliseconds behind the recent one if the engine's clock is behind both.
+        if status.last_time >= Some(time) {
+            return None;
+        }
         let starts_segment = status.has_failed || status.has_skipped;
         let is_admitted = if starts_segment {
             // A segment's first row is large, so admit it only once the writer has caught up and
@@ -128,7 +140,7 @@ impl Queue {
 
         status.has_skipped = !is_admitted;
         match (is_admitted, status.has_failed) {
-            (true, _) => status.has_failed = false,
+            (true, _) => (status.has_failed, status.last_time) = (false, Some(time)),
             (false, true) => state.stats.dropped_failed += 1,
             (false, false) => state.stats.dropped_queue_full += 1,
         }
@@ -165,8 +177,9 @@ impl Queue {
         let mut state = self.lock();
         state.stats.dropped_failed += 1;
         let retry_at = backoff.then(|| Instant::now() + HISTORY_LOG_RETRY);
+        let (reason, last_time) = (Some(reason), state.tiers[tier].last_time);
         state.tiers[tier] =
-            TierStatus { has_skipped: false, has_failed: true, reason: Some(reason), retry_at };
+            TierStatus { has_skipped: false, has_failed: true, reason, retry_at, last_time };
     }
 
     /// Records that a row of `tier` was written, which ends any backoff.
@@ -241,7 +254,7 @@ mod tests {
 
     fn fill_half(queue: &Queue) {
         for _ in 0..MAX_HISTORY_QUEUE_ROWS / 2 {
-            queue.push(QueuedRow { tier: 0, time: 0, starts_segment: false, record: Vec::new() });
+            queue.push(QueuedRow::default());
         }
     }
 

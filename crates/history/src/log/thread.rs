@@ -1,11 +1,11 @@
-//! The log's thread: opens the directory, loads it, and then writes rows. If the directory cannot
+//! The log's thread: opens the directory, loads it, and writes rows. If the directory cannot
 //! be opened, for example because the disk is full, the thread retries until it succeeds.
 
 use super::directory::Directory;
 use super::queue::Queue;
-use crate::limits::RECENT_LOG_BYTES;
+use super::startup::Startup;
+use crate::limits::{MAX_SEGMENT_BYTES, MIN_SEGMENT_BYTES, RECENT_LOG_BYTES, SEGMENTS_PER_LOG};
 use crate::owner::StoreOwner;
-use crate::store::Store;
 use std::path::PathBuf;
 use std::sync::Arc;
 use tachometer_engine::Error;
@@ -21,6 +21,13 @@ pub(crate) struct LogSettings {
     /// The random ID of the registry whose snapshots are written.
     pub(crate) registry_id: u64,
     pub(crate) queue: Arc<Queue>,
+}
+
+impl LogSettings {
+    /// The size at which a segment is full.
+    pub(super) fn segment_bytes(&self) -> usize {
+        ((self.disk_bytes / SEGMENTS_PER_LOG) as usize).clamp(MIN_SEGMENT_BYTES, MAX_SEGMENT_BYTES)
+    }
 }
 
 /// The handle of the log's thread. When it is dropped, all queued rows are written and synced.
@@ -79,30 +86,9 @@ fn load_and_write(
         directory = Directory::open(&settings.path).unwrap_or_else(|error| Err(error.to_string()));
     };
 
-    let empty_store = || {
-        let store = owner.lock();
-        let tiers: Vec<_> = store.tiers().iter().map(|tier| (tier.step_ms, tier.span_ms)).collect();
-        Store::new(&tiers, store.max_bytes())
-    };
-    // If the history stops during loading, give up, unless snapshots are waiting to be written.
-    let is_cancelled = || queue.lock().should_stop && owner.is_backlog_empty();
-    // Without a backlog, the directory was opened late and its rows are not read.
-    let has_backlog = owner.lock().backlog.is_some();
-    if has_backlog
-        && let Some(recent) = directory.load_recent(empty_store(), RECENT_LOG_BYTES, &is_cancelled)
-    {
-        owner.adopt_recent(recent);
+    let mut startup = Startup::new(owner, directory, settings);
+    startup.load_recent(RECENT_LOG_BYTES);
+    if let Some(writer) = startup.load_all() {
+        writer.run();
     }
-    let mut loaded = empty_store();
-    let Some((report, writer)) = directory.load(&mut loaded, settings, &is_cancelled) else {
-        return;
-    };
-
-    let mut state = queue.lock();
-    writer.update_stats(&mut state.stats);
-    state.last_error = None;
-    drop(state);
-    owner.adopt(loaded, report);
-    drop(owner);
-    writer.run();
 }

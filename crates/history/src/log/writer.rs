@@ -1,10 +1,12 @@
 //! The writer, which runs on the log's thread. It writes each row with one system call, syncs every
-//! few seconds, and deletes old segments.
+//! few seconds, and thins or deletes old segments.
 
 use super::LogSettings;
 use super::format::{self, HEADER_BYTES, Header};
 use super::queue::{LogStats, QueuedRow};
-use crate::limits::HISTORY_LOG_SYNC;
+use super::thin;
+use crate::limits::{HISTORY_LOG_SYNC, HISTORY_SPAN_SEGMENTS, SEGMENTS_PER_LOG};
+use crate::store::policy;
 use std::collections::VecDeque;
 use std::io;
 use std::path::PathBuf;
@@ -17,6 +19,19 @@ const MAX_SPARE_BUFFERS: usize = 4;
 /// The maximum capacity of a buffer that is kept for reuse.
 const MAX_SPARE_BYTES: usize = 4 << 20;
 
+/// The [`Segment::last_time`] of a segment whose age is not known.
+pub(super) const UNKNOWN_TIME: i64 = i64::MAX;
+
+/// Whether a segment has [large](crate::store::large) metrics.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Content {
+    /// It has none, has not been loaded yet, or cannot be thinned.
+    Other,
+    Large,
+    /// This process has removed them.
+    Thinned,
+}
+
 /// A segment file on disk.
 #[derive(Clone, Debug)]
 pub(super) struct Segment {
@@ -26,13 +41,24 @@ pub(super) struct Segment {
     pub(super) last_time: i64,
     /// The retention of the segment's tier, in milliseconds.
     pub(super) span_ms: i64,
+    pub(super) content: Content,
     /// Whether an attempt to delete the file has failed, and was reported.
     is_stuck: bool,
 }
 
 impl Segment {
-    pub(super) fn new(path: PathBuf, bytes: u64, last_time: i64, span_ms: i64) -> Segment {
-        Segment { path, bytes, last_time, span_ms, is_stuck: false }
+    pub(super) fn new(path: PathBuf, bytes: u64, span_ms: i64) -> Segment {
+        let (last_time, content) = (UNKNOWN_TIME, Content::Other);
+        Segment { path, bytes, last_time, span_ms, content, is_stuck: false }
+    }
+
+    /// Notes that the file has grown to `bytes` with `row`.
+    fn add(&mut self, row: &QueuedRow, bytes: u64) {
+        self.bytes = bytes;
+        self.last_time = row.time.unwrap_or(UNKNOWN_TIME);
+        if row.has_large_metric {
+            self.content = Content::Large;
+        }
     }
 }
 
@@ -60,12 +86,13 @@ impl TierFiles {
 }
 
 #[derive(Debug)]
-pub(super) struct Writer {
+pub(crate) struct Writer {
     pub(super) settings: LogSettings,
     /// Finest first. The last entry holds segments of tiers that this history does not have.
     pub(super) tiers: Vec<TierFiles>,
     /// The sequence number of the next new segment.
     pub(super) next_number: u64,
+    pub(super) last_sync: Instant,
     /// Keeps the directory locked for as long as the writer exists.
     pub(super) _lock: Uninherited<LockedFile>,
 }
@@ -73,7 +100,17 @@ pub(super) struct Writer {
 impl Writer {
     /// Writes queued rows and syncs them, until the queue is stopped and empty.
     pub(super) fn run(mut self) {
-        let mut last_sync = Instant::now();
+        let should_wait = true;
+        self.serve(should_wait);
+    }
+
+    /// Does the work that is due, without waiting for more.
+    pub(crate) fn catch_up(&mut self) {
+        let should_wait = false;
+        self.serve(should_wait);
+    }
+
+    fn serve(&mut self, should_wait: bool) {
         let queue = self.settings.queue.clone();
         let mut state = queue.lock();
         loop {
@@ -95,13 +132,13 @@ impl Writer {
             }
 
             let syncs_requested = state.syncs_requested;
-            let is_sync_due = last_sync.elapsed() >= HISTORY_LOG_SYNC && !self.is_synced();
+            let is_sync_due = self.last_sync.elapsed() >= HISTORY_LOG_SYNC && !self.is_synced();
             let is_idle = state.rows.is_empty();
             let should_stop = state.should_stop && is_idle;
             if is_sync_due || should_stop || is_idle && syncs_requested > state.syncs_completed {
                 drop(state);
                 let result = self.sync();
-                last_sync = Instant::now();
+                self.last_sync = Instant::now();
                 state = queue.lock();
                 state.stats.errors += u64::from(result.is_err());
                 state.last_error = result.err().map(|error| format!("cannot sync: {error}"));
@@ -116,8 +153,11 @@ impl Writer {
                 }
                 continue;
             }
+            if is_idle && !should_wait {
+                return;
+            }
             if is_idle {
-                let remaining = HISTORY_LOG_SYNC.saturating_sub(last_sync.elapsed());
+                let remaining = HISTORY_LOG_SYNC.saturating_sub(self.last_sync.elapsed());
                 state = if self.is_synced() {
                     queue.work.wait(state)
                 } else {
@@ -144,7 +184,9 @@ impl Writer {
     /// Deletes expired segments, makes space for the row and writes it. Records the outcome in the
     /// queue.
     fn process(&mut self, row: &mut QueuedRow) {
-        self.delete_expired(row.time);
+        if let Some(now) = row.time {
+            self.delete_expired(now);
+        }
         if row.starts_segment {
             self.close(row.tier);
         } else if self.tiers[row.tier].open.is_none() {
@@ -155,7 +197,7 @@ impl Writer {
         }
 
         let bytes = (row.record.len() + if row.starts_segment { HEADER_BYTES } else { 0 }) as u64;
-        if let Err(reason) = self.free_space(bytes) {
+        if let Err(reason) = self.free_space(bytes, row.time.is_none()) {
             // Closing the segment makes it eligible for deletion, so the next row may fit. Back off
             // only if this row already started a new segment.
             self.close(row.tier);
@@ -182,8 +224,7 @@ impl Writer {
         {
             seal(&mut row.record, checksum);
             file.append(&row.record)?;
-            segment.bytes = file.length();
-            segment.last_time = row.time;
+            segment.add(row, file.length());
             return Ok(());
         }
 
@@ -202,7 +243,9 @@ impl Writer {
         let path = self.settings.path.join(format::name(tier.step_ms, self.next_number));
         self.next_number += 1;
         let file = LogFile::create(&path, &header_and_row)?;
-        tier.segments.push_back(Segment::new(path, file.length(), row.time, tier.span_ms));
+        let mut segment = Segment::new(path, 0, tier.span_ms);
+        segment.add(row, file.length());
+        tier.segments.push_back(segment);
         tier.open = Some((file, checksum));
         Ok(())
     }
@@ -260,19 +303,29 @@ impl Writer {
         }
     }
 
-    /// Deletes closed segments until there is space for `bytes` within the disk limit. Segments of
-    /// removed tiers are deleted first, in order of expiry. Then coarser tiers go before finer
-    /// ones, and within a tier the oldest segments go first.
-    fn free_space(&mut self, bytes: u64) -> Result<(), String> {
+    /// Makes space for `bytes` within the disk limit. Segments of removed tiers are deleted first,
+    /// in order of expiry. Then large metrics lose their oldest rows, down to their share. Then
+    /// coarser tiers go before finer ones, and within a tier the oldest segments go first.
+    ///
+    /// While the log `is_loading`, it is not known which segments have large metrics. Some space is
+    /// therefore kept free for the rows of that time.
+    fn free_space(&mut self, bytes: u64, is_loading: bool) -> Result<(), String> {
         let limit = self.settings.disk_bytes;
-        let is_full = |writer: &Writer| writer.bytes() + bytes > limit;
+        let target = if is_loading { limit } else { limit - limit / SEGMENTS_PER_LOG };
+        // Nothing is given up for a row that cannot fit.
+        let is_full = |writer: &Writer| bytes <= limit && writer.bytes() + bytes > target;
         for tier in (0..self.tiers.len()).rev() {
             let deleted = self.delete_while(tier, |writer, _| is_full(writer));
             if deleted > 0 {
                 self.settings.queue.lock().stats.evicted_segments += deleted;
             }
+            while is_full(self)
+                && let Some((tier, index)) = self.next_to_thin()
+            {
+                self.thin(tier, index);
+            }
         }
-        if !is_full(self) {
+        if self.bytes() + bytes <= limit {
             return Ok(());
         }
         let stuck = self.tiers.iter().flat_map(|tier| &tier.segments).find(|file| file.is_stuck);
@@ -280,6 +333,54 @@ impl Writer {
             format!("let the process delete {}, or raise disk_bytes", segment.path.display())
         });
         Err(format!("a row of {bytes} bytes does not fit within disk_bytes ({limit}); {advice}"))
+    }
+
+    /// Returns the tier and the index of the oldest closed segment that has large metrics, if such
+    /// segments exceed their share.
+    fn next_to_thin(&self) -> Option<(usize, usize)> {
+        let is_large = |segment: &Segment| segment.content == Content::Large;
+        let all = self.tiers.iter().flat_map(|tier| &tier.segments);
+        let bytes: u64 = all.filter(|it| is_large(it)).map(|segment| segment.bytes).sum();
+        let limit = usize::try_from(self.settings.disk_bytes).unwrap_or(usize::MAX);
+        let oldest = self.tiers.iter().enumerate().filter_map(|(tier, files)| {
+            Some((tier, files.segments.range(..files.closed_count()).position(is_large)?))
+        });
+        // File names sort in the order of creation.
+        let oldest = oldest.min_by_key(|&(tier, index)| &self.tiers[tier].segments[index].path);
+        oldest.filter(|_| bytes > policy::LARGE.of(limit) as u64)
+    }
+
+    /// Removes the large metrics from a segment. The rest joins the previous segment if that was
+    /// thinned too and has space, which bounds the number of files.
+    fn thin(&mut self, tier: usize, index: usize) {
+        let TierFiles { segments, span_ms, .. } = &mut self.tiers[tier];
+        let max_duration = (*span_ms / HISTORY_SPAN_SEGMENTS).max(1);
+        let period = |index: usize| segments[index].last_time.div_euclid(max_duration);
+        let previous = index.checked_sub(1).filter(|&previous| {
+            segments[previous].content == Content::Thinned
+                && segments[previous].bytes < self.settings.segment_bytes() as u64
+                && period(previous) == period(index)
+        });
+        let first = previous.unwrap_or(index);
+        let paths = Vec::from_iter(segments.range(first..=index).map(|segment| &*segment.path));
+        let result = thin::replace_first(&paths);
+        segments[index].content = Content::Other;
+        let bytes = match result {
+            Ok(bytes) => bytes,
+            Err(error) => {
+                let reason = format!("cannot rewrite {}: {error}", segments[index].path.display());
+                return self.settings.queue.record_error(reason);
+            }
+        };
+
+        let last_time = segments[index].last_time;
+        let thinned = &mut segments[first];
+        (thinned.bytes, thinned.last_time, thinned.content) = (bytes, last_time, Content::Thinned);
+        // If the joined file cannot be deleted, loading skips it, because its rows are not new.
+        if first < index && std::fs::remove_file(&segments[index].path).is_ok() {
+            segments.remove(index);
+        }
+        self.settings.queue.lock().stats.thinned_segments += 1;
     }
 
     /// Deletes the first closed segments of a tier for as long as `should_delete` returns `true`

@@ -307,7 +307,7 @@ impl Store {
     /// If there is a sink, adds a row with the values that each of `tiers` has not stored yet.
     /// Otherwise the final values of ended series would never reach it, because no later row
     /// contains them.
-    fn pass_unstored_values(&mut self, tiers: Range<usize>, now: i64) {
+    pub(super) fn pass_unstored_values(&mut self, tiers: Range<usize>, now: i64) {
         for tier in tiers {
             if self.sink.is_some() && self.tiers[tier].last_snapshot < self.stats.snapshots {
                 self.push_row(tier, now, &BucketDeltas::default());

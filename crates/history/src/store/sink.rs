@@ -48,6 +48,9 @@ pub(crate) trait RowSink: Debug + Send {
     /// [`Timeline::without_gaps`](super::timeline::Timeline::without_gaps).
     fn end_row(&mut self, tier: usize, aging_time: i64, slowest: &[SlowOperation]);
 
+    /// Tells a sink that has only followed the rows so far that it must keep the next ones.
+    fn take_over(&mut self);
+
     /// Forgets a series that the store has removed, so that its ID can be reused.
     fn forget(&mut self, id: u32);
 

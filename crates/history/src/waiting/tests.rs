@@ -1,7 +1,7 @@
 //! Reads a history whose loading is held back, and compares the answers with the loaded history.
 
 use crate::History;
-use crate::log::{Directory, LogSettings, LogThread, Queue};
+use crate::log::{Directory, LogSettings, LogThread, Queue, Startup};
 use crate::owner::Backlog;
 use crate::rules::without_waiting;
 use crate::store::Store;
@@ -95,32 +95,60 @@ impl Process {
         }
     }
 
-    /// Loads the newest segments of the finest tier, which cover at least half a minute.
-    fn load_recent(&self) {
-        let directory = Directory::open(&self.path).unwrap().unwrap();
-        // The size of a row is not known, so double the amount until it is enough.
-        for power in 0..32 {
-            let store = Store::new(&TIERS, MAX_BYTES);
-            let recent = directory.load_recent(store, 1 << power, &|| false).unwrap();
-            if recent.tiers()[0].oldest_time().unwrap() <= to_ms(STOP - 30) {
-                return self.history.shared.owner.adopt_recent(recent);
-            }
-        }
-        panic!("the recent rows were not loaded");
-    }
-
-    /// Loads the whole directory. Rows are written until the result is dropped.
-    fn load(&self) -> LogThread {
-        let settings = LogSettings {
+    fn log_settings(&self) -> LogSettings {
+        LogSettings {
             path: self.path.clone(),
             disk_bytes: 64 << 20,
             registry_id: self.first_second,
             queue: Arc::new(Queue::new(TIERS.len())),
-        };
-        let directory = Directory::open(&self.path).unwrap();
-        let log = LogThread::start(self.history.shared.owner.clone(), settings, directory).unwrap();
+        }
+    }
+
+    /// Loads the newest segments of each tier, which cover at least half a minute.
+    fn load_recent(&self) -> Startup {
+        let directory = Directory::open(&self.path).unwrap().unwrap();
+        let owner = &self.history.shared.owner;
+        let mut startup = Startup::new(owner.clone(), directory, self.log_settings());
+        startup.load_recent(1_000);
+        assert!(owner.lock().tiers()[0].oldest_time().unwrap() <= to_ms(STOP - 30));
+        startup
+    }
+
+    /// Loads the whole directory. Rows are written until the result is dropped.
+    fn load(&self) -> LogThread {
+        let (owner, directory) = (self.history.shared.owner.clone(), Directory::open(&self.path));
+        let log = LogThread::start(owner, self.log_settings(), directory.unwrap()).unwrap();
         self.history.loaded(WAIT_TIMEOUT).unwrap();
         log
+    }
+
+    /// Checks that the files have each of `steps` exactly once, in every tier.
+    fn check_files(&self, steps: u64) {
+        // The next process completes the coarse tier.
+        let copy = self.path.with_extension("copy");
+        std::fs::create_dir(&copy).unwrap();
+        for entry in std::fs::read_dir(&self.path).unwrap().map(Result::unwrap) {
+            std::fs::copy(entry.path(), copy.join(entry.file_name())).unwrap();
+        }
+        let next = Process::start(&copy, 2 * RESTART);
+        let log = next.load();
+        next.steps(6, 1.0);
+        drop(log);
+        let check = || {
+            let written = History::builder().directory(&copy).open().unwrap();
+            assert_eq!(written.damage(), []);
+            let window = |name| written.window(name, &[], Duration::from_secs(3_000)).unwrap();
+            (window("work_total").increase().unwrap(), window("size").count().unwrap())
+        };
+        assert_eq!(check(), (2 * (steps + 6), steps + 6));
+        for entry in std::fs::read_dir(&copy).unwrap().map(Result::unwrap) {
+            if entry.file_name().to_string_lossy().ends_with("-1000ms.history") {
+                std::fs::remove_file(entry.path()).unwrap();
+            }
+        }
+        // The last row of the coarse tier is the fourth of the next process.
+        assert_eq!(check(), (2 * (steps + 4), steps + 4));
+        next.remove_directory();
     }
 
     /// Returns the only value of the query at `second`.
@@ -136,7 +164,7 @@ impl Process {
 
     /// Evaluates queries at each of `seconds`, loads the rest, and checks that each answer has stayed
     /// the same. Returns how many queries had an answer, and how many were refused.
-    fn compare_with_loaded(&self, seconds: &[u64]) -> (usize, usize) {
+    fn compare_with_loaded(&self, seconds: &[u64], load: impl FnOnce()) -> (usize, usize) {
         let mut texts = vec!["level".to_owned(), "level offset 4s".to_owned()];
         for range in [2, 5, 9, 10, 11, 25, 100, 250, 1_000] {
             for function in ["rate", "increase", "resets", "count_over_time", "absent_over_time"] {
@@ -160,7 +188,7 @@ impl Process {
                 }
             }
         }
-        let _log = self.load();
+        load();
         for (text, second, early) in &answered {
             assert_eq!(&answer(text, *second).unwrap(), early, "{text} at {second}");
         }
@@ -192,7 +220,8 @@ fn a_query_gets_the_answer_of_the_loaded_history_or_an_error() {
     assert!(is_loading(&process.value("max_over_time(level[1m])", now).unwrap_err()));
     assert!(is_loading(&process.value("level", STOP).unwrap_err()));
 
-    let (answered, refused) = process.compare_with_loaded(&[STOP, RESTART + 1, now - 1, now]);
+    let seconds = [STOP, RESTART + 1, now - 1, now];
+    let (answered, refused) = process.compare_with_loaded(&seconds, || drop(process.load()));
     assert!(answered > 0 && refused > 0, "{answered} answered, {refused} refused");
     assert_eq!(process.value("max_over_time(level[1m])", now).unwrap(), 9.0);
     process.remove_directory();
@@ -256,14 +285,16 @@ fn a_rule_about_the_present_fires_and_one_about_the_past_keeps_its_alert() {
 fn the_recent_rows_answer_ranges_across_the_restart_and_are_stored_once() {
     let process = Process::restarted("recent");
     process.steps(4, 1.0);
-    process.load_recent();
+    let startup = process.load_recent();
     process.steps(6, 1.0);
     let now = RESTART + 10;
     // The range has 20 samples from before the restart, and 10 from after it.
     assert_eq!(process.value("sum_over_time(level[39500ms])", now).unwrap(), 190.0);
     assert!(is_loading(&process.value("max_over_time(level[10m])", now).unwrap_err()));
 
-    let (answered, refused) = process.compare_with_loaded(&[STOP, RESTART + 1, now - 1, now]);
+    let seconds = [STOP, RESTART + 1, now - 1, now];
+    let load = || startup.load_all().unwrap().catch_up();
+    let (answered, refused) = process.compare_with_loaded(&seconds, load);
     assert!(answered > 0 && refused > 0, "{answered} answered, {refused} refused");
     let written = History::builder().directory(&process.path).open().unwrap();
     for history in [&process.history, &written] {
@@ -271,4 +302,33 @@ fn the_recent_rows_answer_ranges_across_the_restart_and_are_stored_once() {
         assert_eq!(work.increase(), Ok(2 * (STOP + 10)));
     }
     process.remove_directory();
+}
+
+#[test]
+fn a_process_that_is_killed_while_it_loads_has_written_its_rows() {
+    let process = Process::restarted("killed");
+    process.steps(3, 1.0);
+    let mut startup = process.load_recent();
+    process.steps(9, 1.0);
+    startup.writer.catch_up();
+    process.check_files(STOP + 12);
+    process.remove_directory();
+}
+
+#[test]
+fn the_loaded_store_continues_the_files_of_the_recent_one() {
+    // The loaded store lacks these snapshots, as if a full backlog had dropped them.
+    for dropped in [0..0, 1..5] {
+        let process = Process::restarted("takeover");
+        let startup = process.load_recent();
+        process.steps(7, 1.0);
+        let mut store = process.history.shared.owner.lock();
+        store.backlog.as_mut().unwrap().items.drain(dropped);
+        drop(store);
+        let mut writer = startup.load_all().unwrap();
+        process.steps(9, 1.0);
+        writer.catch_up();
+        process.check_files(STOP + 16);
+        process.remove_directory();
+    }
 }

@@ -12,6 +12,7 @@ mod exact;
 mod first_row;
 mod fixture;
 mod floats;
+mod flood;
 mod kill;
 mod limited;
 mod opening;
