@@ -139,14 +139,21 @@ impl Store {
             return;
         }
         self.shorten(&large, now);
-        // A store that is being loaded has no layout, so its series are never renumbered here.
-        while self.admission.refused > 0
-            && self.should_shrink(&self.ids_of(&large))
-            && self.evict_large(self.next_eviction_target(), &large)
-        {
+        while self.evict_from_incomplete(&large) {}
+    }
+
+    /// Takes one step of eviction from the metrics `large`, if they exceed their share of a full
+    /// store that refuses series anyway. Returns `true` if it removed any.
+    pub(super) fn evict_from_incomplete(&mut self, large: &LargeMetrics) -> bool {
+        let has_evicted = self.admission.refused > 0
+            && self.should_shrink(&self.ids_of(large))
+            && self.evict_large(self.next_eviction_target(), large);
+        if has_evicted {
             self.delay_readmission();
+            // A store that is being loaded has no layout to refuse, so it is never renumbered here.
             self.compact();
         }
+        has_evicted
     }
 
     fn ids_of(&self, large: &LargeMetrics) -> Vec<u32> {

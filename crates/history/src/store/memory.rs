@@ -154,7 +154,8 @@ impl Store {
         // If rules page, the series that they read must outlast the coarser tiers, whose columns count here.
         let eviction = if page_window_ms.is_some() { Eviction::NOT_READ } else { Eviction::ALL };
         while let Some(target) = self.eviction_target() {
-            if !self.evict_toward(target, eviction) {
+            let large = self.large_metrics();
+            if !self.evict_from_incomplete(&large) && !self.evict_toward(target, eviction) {
                 break;
             }
         }

@@ -173,3 +173,18 @@ fn a_large_metric_whose_recent_rows_do_not_fit_loses_series_before_others_lose_r
     }
     assert_eq!(fixture.history.window("jobs_total", &[], HOUR).unwrap().increase(), Ok(STEPS));
 }
+
+#[test]
+fn a_constant_large_metric_makes_space_for_series_that_start_to_change() {
+    let fixture = Fixture::new(1 << 20);
+    let counters = |name: &str, count: usize| -> Vec<Counter> {
+        let metric = |at: usize| fixture.registry.metric(name, "Test.").label("at", at.to_string());
+        (0..count).map(|at| metric(at).counter().unwrap()).collect()
+    };
+    let (jobs, _logins) = (counters("jobs_total", 800), counters("logins_total", 6_000));
+    for _ in 0..10 {
+        jobs.iter().for_each(|jobs| jobs.add(1));
+        fixture.step();
+    }
+    assert_eq!(fixture.history.window("jobs_total", &[], HOUR).unwrap().increase(), Ok(8_000));
+}
