@@ -2,15 +2,16 @@
 //! admitted to the store, and those that ended or restarted are marked.
 
 use crate::column::Origin;
+use crate::store::large::LargeMetrics;
 use crate::store::policy::Eviction;
 use crate::store::priority::Purpose;
 use crate::store::series::{Key, Series};
 use crate::store::{REFUSED, Store};
 use std::cmp::Ordering;
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
-use tachometer_engine::Definition;
 use tachometer_engine::columns::{Changes, Identity, Layout, SeriesLayout, is_histogram};
+use tachometer_engine::{Definition, HistogramSnapshot};
 
 /// A series of a layout, with its shared definition.
 type LayoutEntry<'a> = (&'a Arc<Definition>, &'a SeriesLayout);
@@ -76,6 +77,16 @@ impl LayoutDiff<'_> {
         let scalars = all.filter(|(definition, _)| !is_histogram(definition.kind));
         scalars.map(|(_, series)| series.value_index as u32)
     }
+}
+
+/// The series that a new layout restarts.
+#[derive(Debug, Default)]
+pub(super) struct Restarts {
+    /// Whether a coarser tier has yet to store the last value of such a series.
+    pub(super) has_unstored_value: bool,
+    /// The indices in the snapshot of the scraped histograms that have a new definition and a lower
+    /// count. Their target has started from zero, as if the count had fallen under one definition.
+    pub(super) reset_histograms: Vec<usize>,
 }
 
 impl Store {
@@ -159,18 +170,39 @@ impl Store {
         }
     }
 
-    /// Returns `true` if the new layout restarts a series whose last value has not yet been written
-    /// to every coarser tier.
-    pub(super) fn has_restart(&self, diff: &LayoutDiff<'_>) -> bool {
-        let last_snapshot = self.last_common_snapshot();
-        diff.added.iter().any(|((_, series), stored_id)| {
-            stored_id.and_then(|id| self.get(id)).is_some_and(|stored| {
+    /// Finds the stored series that the new layout restarts, or replaces by one with another
+    /// definition. `histograms` are those of the layout's snapshot.
+    pub(super) fn find_restarts(
+        &self,
+        diff: &LayoutDiff<'_>,
+        histograms: &[Arc<HistogramSnapshot>],
+    ) -> Restarts {
+        let (last_snapshot, mut restarts) = (self.last_common_snapshot(), Restarts::default());
+        for &(entry @ (definition, series), stored_id) in &diff.added {
+            let continues =
+                |stored: &Series| stored.is_live && stored.identity == series.identity();
+            if stored_id.is_some_and(|id| self.get(id).is_none_or(continues)) {
+                continue;
+            }
+            let key = key(entry);
+            for stored in self.series.versions(&key) {
                 let last_seen =
                     if stored.in_layout { self.stats.snapshots } else { stored.last_seen };
-                (!stored.is_live || stored.identity != series.identity())
-                    && last_seen > last_snapshot
-            })
-        })
+                restarts.has_unstored_value |= !continues(stored) && last_seen > last_snapshot;
+
+                let is_redefined_by_target = is_histogram(definition.kind)
+                    && series.scrape_target_id().is_some()
+                    && stored.in_layout
+                    && stored_id != Some(stored.id);
+                let has_fallen = |last: &Arc<HistogramSnapshot>| {
+                    histograms[series.value_index].count() < last.count()
+                };
+                if is_redefined_by_target && stored.histogram.as_ref().is_some_and(has_fallen) {
+                    restarts.reset_histograms.push(series.value_index);
+                }
+            }
+        }
+        restarts
     }
 
     /// Switches to a new layout. `origin` applies to new series that are known to start at zero.
@@ -319,34 +351,40 @@ impl Store {
     }
 
     /// Admits the series in `added` that have no ID yet, as far as memory allows. Series that rules
-    /// read are admitted first.
+    /// read are admitted first, and for each purpose those of small metrics.
     fn admit_all(
         &mut self,
         added: &[(LayoutEntry<'_>, Option<u32>)],
         origin_of: impl Fn(&SeriesLayout, Option<u32>) -> Origin,
     ) {
         let cost = self.constant_series_bytes();
-        let purpose_of = |&(entry @ (definition, series), _): &(LayoutEntry<'_>, _)| {
-            let is_candidate = self.feed.ids.get(entry) == REFUSED;
-            is_candidate.then(|| self.priorities.need(definition, &series.labels).purpose)
-        };
-        let purposes = Vec::from_iter(added.iter().map(purpose_of));
-        for (purpose, eviction) in [
-            (Purpose::Pages, Eviction::UpTo(Purpose::Rules)),
-            (Purpose::Rules, Eviction::UpTo(Purpose::Explanations)),
-            (Purpose::Explanations, Eviction::NOT_READ),
-            (Purpose::Queries, Eviction::Ended),
-        ] {
+        let is_new = |(entry, _): &&(LayoutEntry<'_>, _)| self.feed.ids.get(*entry) == REFUSED;
+        let new = Vec::from_iter(added.iter().filter(is_new));
+        // Finding the large metrics visits all series, and matters only if space is short.
+        let all_fit = self.fixed_bytes() + new.len() * cost <= self.series_limit(false);
+        let large =
+            if all_fit || new.is_empty() { LargeMetrics::default() } else { self.large_metrics() };
+
+        let mut classes = BTreeMap::<_, Vec<_>>::new();
+        for &candidate @ ((definition, series), _) in new {
+            let purpose = self.priorities.need(definition, &series.labels).purpose;
+            classes
+                .entry((purpose, !large.has_name(&definition.name)))
+                .or_default()
+                .push(candidate);
+        }
+        for ((purpose, is_small), mut candidates) in classes.into_iter().rev() {
             let limit = self.series_limit(purpose > Purpose::Queries);
-            let candidates = added.iter().zip(&purposes).filter(|(_, own)| **own == Some(purpose));
-            let candidates = Vec::from_iter(candidates.map(|(added, _)| added).take(limit / cost));
-            if !candidates.is_empty() {
-                self.evict(limit.saturating_sub(candidates.len() * cost), eviction);
-            }
+            candidates.truncate(limit / cost);
+            let target = limit.saturating_sub(candidates.len() * cost);
+            self.evict_if(target, &large, |_, series, eviction| {
+                Eviction::for_admission(purpose, is_small, !large.contains(series))
+                    >= Some(eviction)
+            });
 
             let capacity = limit.saturating_sub(self.fixed_bytes()) / cost;
             self.series.reserve_index(candidates.len().min(capacity));
-            for &(entry @ (_, layout_series), stored_id) in candidates {
+            for (entry @ (_, layout_series), stored_id) in candidates {
                 if self.fixed_bytes() + cost > limit {
                     break;
                 }

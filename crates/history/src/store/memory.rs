@@ -154,7 +154,8 @@ impl Store {
         // If rules page, the series that they read must outlast the coarser tiers, whose columns count here.
         let eviction = if page_window_ms.is_some() { Eviction::NOT_READ } else { Eviction::ALL };
         while let Some(target) = self.eviction_target() {
-            if !self.evict_toward(target, eviction) {
+            let large = self.large_metrics();
+            if !self.evict_from_incomplete(&large) && !self.evict_toward(target, eviction) {
                 break;
             }
         }
@@ -201,7 +202,7 @@ impl Store {
     }
 
     /// The target for one step of eviction.
-    fn next_eviction_target(&self) -> usize {
+    pub(super) fn next_eviction_target(&self) -> usize {
         AFTER_EVICTION_STEP.of(self.fixed_bytes())
     }
 
@@ -219,7 +220,7 @@ impl Store {
         let lookback_ms = self.longest_rule_lookback_ms();
         let read_from = lookback_ms.map(|lookback_ms| now - lookback_ms.max(MIN_RETENTION_MS));
         let has_rules = read_from.is_some();
-        self.shorten_large_metrics(now);
+        self.shrink_large_metrics(now);
         while self.bytes() > self.memory.max_bytes {
             let is_droppable = |&index: &usize| {
                 let last = self.tiers[index].oldest_block_end();
@@ -307,7 +308,7 @@ impl Store {
     /// If there is a sink, adds a row with the values that each of `tiers` has not stored yet.
     /// Otherwise the final values of ended series would never reach it, because no later row
     /// contains them.
-    fn pass_unstored_values(&mut self, tiers: Range<usize>, now: i64) {
+    pub(super) fn pass_unstored_values(&mut self, tiers: Range<usize>, now: i64) {
         for tier in tiers {
             if self.sink.is_some() && self.tiers[tier].last_snapshot < self.stats.snapshots {
                 self.push_row(tier, now, &BucketDeltas::default());
