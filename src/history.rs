@@ -80,7 +80,7 @@
 //!
 //! [`HistoryBuilder::start`] returns immediately, and the log thread loads the directory in the
 //! background. New snapshots are added to the in-memory history in the meantime, and are written
-//! once loading has finished. A window or a query gets its whole range or an error. It waits up to
+//! once the newest files are loaded. A window or a query gets its whole range or an error. It waits up to
 //! [`HISTORY_PATIENCE`](crate::limits::HISTORY_PATIENCE) for the missing rows. Rules and query API
 //! requests wait only during the first half second.
 //! [`History::loaded`] waits with a timeout of your choice.
@@ -89,8 +89,8 @@
 //! stores them. Instead of dropping rows, its `refresh` therefore waits up to `HISTORY_PATIENCE`
 //! for the log thread.
 //!
-//! The log is written in version 3 of its file format. A directory in format 1 or 2 can still be
-//! read, but new rows are written in format 3. After that, releases of tachometer that support only
+//! The log is written in version 4 of its file format. A directory in an older format can still be
+//! read, but new rows are written in format 4. After that, releases of tachometer that support only
 //! the older formats refuse to open the directory.
 //!
 //! A restart appears as a gap. All series of the new process are new series, so the increases
@@ -127,7 +127,8 @@
 //! [`HistoryBuilder::max_bytes`] limits memory use. At the limit, retention is shortened, beginning
 //! with the oldest block of the coarsest tier (`tachometer_history_dropped_chunks_total`).
 //! Metrics with more than 1,000 series lose their old rows first, until together they take a quarter
-//! of the limit or have only their recent rows left.
+//! of the limit or have only their recent rows left. Unless a rule reads them, their series also give
+//! way to those of other metrics. At the disk limit, they are removed from the oldest files first.
 //!
 //! The bookkeeping for series, not counting their rows, may take two thirds of the limit. It needs
 //! about 150 bytes for a series that has not changed, and 450 bytes for one that has. When the two
