@@ -22,6 +22,12 @@ pub trait Collector: Sync + Send {
     fn tachometer_series(&self) -> Option<Native> {
         None
     }
+
+    /// Whether calling `collect` is known to leave the values as they are.
+    #[doc(hidden)]
+    fn tachometer_resets_nothing(&self) -> bool {
+        false
+    }
 }
 
 /// A single series.

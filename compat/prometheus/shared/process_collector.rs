@@ -82,6 +82,10 @@ fn number_after(path: &str, prefix: &str) -> Option<u64> {
 }
 
 impl Collector for ProcessCollector {
+    fn tachometer_resets_nothing(&self) -> bool {
+        true
+    }
+
     fn desc(&self) -> Vec<&Desc> {
         self.descs.iter().collect()
     }

@@ -1,102 +1,60 @@
-//! Shares a custom collector between `gather` and tachometer's snapshots.
+//! Shares a custom collector between `gather` and tachometer's periodic snapshots.
 //!
 //! Some collectors reset a value when it is read, such as the largest batch since the last scrape.
-//! A snapshot would take that value away from the program's own scrape. So while the program calls
-//! `gather`, a snapshot reads each metric twice, the first time that it is not zero. If that has
-//! emptied the metric, the next `gather` gets the first reading, and from then on snapshots show what
-//! `gather` has read.
+//! Nothing tells them from the others, and a snapshot must not take that value away from the
+//! program's own scrape. So while the program calls `gather`, periodic snapshots show its last
+//! reading. A snapshot that is requested is a scrape too, and calls the collector.
 
 use crate::core::Collector;
-use crate::proto::{MetricFamily, MetricType};
-use std::collections::{HashMap, HashSet};
+use crate::proto::MetricFamily;
 use std::sync::Arc;
 use std::time::Duration;
-use tachometer_engine::runtime::{HAS_THREADS, Instant};
+use tachometer_engine::runtime::{Instant, is_periodic_snapshot};
 use tachometer_engine::standalone::ForkLock;
 
-/// After this time without a `gather`, snapshots have the collector to themselves. Prometheus takes
-/// a sample to be current for as long.
-const GATHER_PATIENCE: Duration = Duration::from_secs(300);
+/// How long a reading of `gather` serves. This covers scrapes that are a minute apart.
+const READING_LIFETIME: Duration = Duration::from_secs(70);
+/// How long it serves once the next has begun. The engine then finds out whether the collector blocks.
+const PATIENCE: Duration = Duration::from_secs(2);
 
 pub(super) struct Reader {
     collector: Arc<dyn Collector>,
-    /// Never locked while the collector runs.
-    state: ForkLock<State>,
-}
-
-#[derive(Default)]
-struct State {
-    gathered_at: Option<Instant>,
-    /// The names of the metrics that were read twice.
-    checked: HashSet<String>,
-    /// The latest reading, once the collector is known to reset.
-    latest: Option<Vec<MetricFamily>>,
-    /// Whether a snapshot has taken `latest`, and `gather` has not yet returned it.
-    is_owed: bool,
-}
-
-/// Returns the name of a family of counters or gauges, and the sum of their absolute values.
-fn magnitude(family: &MetricFamily) -> Option<(&str, f64)> {
-    match family.get_field_type() {
-        MetricType::HISTOGRAM | MetricType::SUMMARY => None,
-        scalar => {
-            let values = family.get_metric().iter().map(|metric| metric.scalar_value(scalar).abs());
-            Some((family.name(), values.sum()))
-        }
-    }
+    /// While the program calls `gather`, the last reading and until when it serves. Never locked while the collector runs.
+    latest: ForkLock<Option<(Vec<MetricFamily>, Instant)>>,
 }
 
 impl Reader {
     pub(super) fn new(collector: Arc<dyn Collector>) -> Reader {
-        Reader { collector, state: ForkLock::default() }
+        Reader { collector, latest: ForkLock::default() }
     }
 
-    pub(super) fn read_for_gather(&self) -> Vec<MetricFamily> {
-        let mut state = self.state.lock();
-        state.gathered_at = HAS_THREADS.then(Instant::now);
-        if std::mem::take(&mut state.is_owed) {
-            return state.latest.clone().unwrap_or_default();
+    /// `has_engine` is whether any snapshots include the collector.
+    pub(super) fn read_for_gather(&self, has_engine: bool) -> Vec<MetricFamily> {
+        if !has_engine || self.collector.tachometer_resets_nothing() {
+            return self.collector.collect();
         }
-        drop(state);
+        if let Some((_, until)) = &mut *self.latest.lock() {
+            *until = (Instant::now() + PATIENCE).min(*until);
+        }
         let families = self.collector.collect();
-        if let State { latest: Some(latest), is_owed: false, .. } = &mut *self.state.lock() {
-            latest.clone_from(&families);
-        }
+        *self.latest.lock() = Some((families.clone(), Instant::now() + READING_LIFETIME));
         families
     }
 
     pub(super) fn read_for_snapshot(&self) -> Vec<MetricFamily> {
-        let state = self.state.lock();
-        let is_recent = |at| Instant::now().saturating_duration_since(at) < GATHER_PATIENCE;
-        let is_shared = state.gathered_at.is_some_and(is_recent);
-        if is_shared && let Some(latest) = &state.latest {
-            return latest.clone();
+        let mut latest = self.latest.lock();
+        latest.take_if(|(_, until)| *until <= Instant::now());
+        if is_periodic_snapshot()
+            && let Some((families, _)) = &*latest
+        {
+            return families.clone();
         }
-        drop(state);
-        let first = self.collector.collect();
-        if is_shared && self.is_emptied_by(&first) {
-            let mut state = self.state.lock();
-            (state.latest, state.is_owed) = (Some(first.clone()), true);
+        drop(latest);
+        let families = self.collector.collect();
+        // A counter must not fall back to the older reading.
+        if let Some((latest, _)) = &mut *self.latest.lock() {
+            latest.clone_from(&families);
         }
-        first
-    }
-
-    /// Whether a second reading has less than half of a metric that `first` is the first to have.
-    fn is_emptied_by(&self, first: &[MetricFamily]) -> bool {
-        let mut state = self.state.lock();
-        let is_new = |&(name, value): &(&str, f64)| {
-            value > 0.0 && !state.checked.contains(name) && state.checked.insert(name.to_owned())
-        };
-        let new = Vec::from_iter(first.iter().filter_map(magnitude).filter(is_new));
-        drop(state);
-        if new.is_empty() {
-            return false;
-        }
-        let second = self.collector.collect();
-        let mut left = HashMap::<&str, f64>::new();
-        for (name, value) in second.iter().filter_map(magnitude) {
-            *left.entry(name).or_default() += value;
-        }
-        new.iter().any(|(name, value)| left.get(name).is_none_or(|left| *left < value / 2.0))
+        families
     }
 }

@@ -208,8 +208,9 @@ impl Registry {
     /// Excludes every collector that describes the metric `name` from tachometer's snapshots,
     /// including collectors that are registered later.
     ///
-    /// An engine calls custom collectors before each snapshot. Use this method for a collector that
-    /// only [`gather`](Registry::gather) may call, for example because reading it is expensive.
+    /// An engine calls custom collectors for each snapshot that is requested, and for the periodic ones
+    /// unless the program calls [`gather`](Registry::gather). Use this method for a collector that only
+    /// `gather` may call.
     /// `name` does not include the registry's prefix. The original crate does not have this method.
     pub fn exclude_from_snapshots(&self, name: &str) {
         let mut tables = self.lock_tables();
@@ -246,11 +247,14 @@ impl Registry {
     pub fn gather(&self) -> Vec<MetricFamily> {
         let tables = self.lock_tables();
         let custom = tables.collectors.values().filter(|entry| entry.native.is_none());
-        let custom: Vec<_> = custom.map(|entry| entry.reader.clone()).collect();
+        let custom: Vec<_> =
+            custom.map(|entry| (entry.reader.clone(), !entry.exports.is_empty())).collect();
         // Unlock first, because a collector may use the registry.
         drop(tables);
-        let mut collected: Vec<_> =
-            custom.iter().flat_map(|reader| reader.read_for_gather()).collect();
+        let mut collected: Vec<_> = custom
+            .iter()
+            .flat_map(|(reader, has_engine)| reader.read_for_gather(*has_engine))
+            .collect();
 
         // List the series on both sides of the cut; see `Totals::series_at_cut`.
         let list = |native: &Native| (Arc::as_ptr(&native.desc), native.metric.series());

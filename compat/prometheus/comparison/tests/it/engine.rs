@@ -386,29 +386,36 @@ fn an_integer_counter_and_a_float_counter_can_share_a_name() {
 }
 
 #[test]
-fn snapshots_take_nothing_from_gather_and_still_follow_other_collectors() {
+fn periodic_snapshots_take_nothing_from_gather() {
     static LARGEST: AtomicU64 = AtomicU64::new(0);
-    static DEPTH: AtomicU64 = AtomicU64::new(1);
-    let (registry, engine) = included_registry();
-    let register = |name, read: fn() -> u64| {
-        let gauge = PullingGauge::new(name, "Help.", Box::new(move || read() as f64));
-        registry.register(Box::new(gauge.unwrap())).unwrap();
-    };
-    register("largest", || LARGEST.swap(0, Ordering::Relaxed));
-    register("depth", || DEPTH.load(Ordering::Relaxed));
+    let (registry, target) = (Registry::new(), tachometer_engine::Registry::new());
+    registry.include_in(&target);
+    let interval = std::time::Duration::from_millis(10);
+    let engine = Engine::builder().registry(&target).interval(interval).start().unwrap();
+    let read = Box::new(|| LARGEST.swap(0, Ordering::Relaxed) as f64);
+    registry.register(Box::new(PullingGauge::new("largest", "Help.", read).unwrap())).unwrap();
     let gathered = || {
         let text = TextEncoder::new().encode_to_string(&registry.gather()).unwrap();
         text.lines().last().unwrap().to_owned()
     };
+    let wait_until_shown = |value: u64| {
+        let later = engine.snapshot().generation() + 3;
+        let is_shown = || {
+            std::thread::sleep(interval);
+            let now = engine.snapshot();
+            now.generation() >= later && now.gauge("largest") == Ok(value as f64)
+        };
+        assert!(std::iter::repeat_with(is_shown).take(6_000).any(|is_shown| is_shown), "{value}");
+    };
     assert_eq!(gathered(), "largest 0");
-    for value in [900, 40, 0, 7] {
-        engine.refresh();
-        LARGEST.fetch_max(value, Ordering::Relaxed);
-        DEPTH.store(value, Ordering::Relaxed);
-        for _ in 0..3 {
-            assert_eq!(engine.refresh().gauge("depth"), Ok(value as f64));
+    wait_until_shown(0);
+    for [last, value] in [[0, 900], [900, 40], [40, 7]] {
+        for value in [1, value] {
+            LARGEST.fetch_max(value, Ordering::Relaxed);
+            wait_until_shown(last);
         }
         assert_eq!(gathered(), format!("largest {value}"));
-        assert_eq!(engine.refresh().gauge("largest"), Ok(value as f64));
     }
+    LARGEST.store(3, Ordering::Relaxed);
+    assert_eq!(engine.refresh().gauge("largest"), Ok(3.0));
 }
