@@ -135,6 +135,12 @@ fn gauges_get_their_series_again_after_a_flood_has_settled() {
     engine.refresh();
     open.at(20).inc();
     assert_eq!(lines(&engine), [""; 0]);
+
+    let handle = open.handle(20);
+    handle.dec();
+    assert_eq!(lines(&engine), [r#"open{id="20"} NaN"#]);
+    handle.set(2);
+    assert_eq!(lines(&engine), [r#"open{id="20"} 2"#]);
 }
 
 #[test]

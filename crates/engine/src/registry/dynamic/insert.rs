@@ -217,6 +217,11 @@ impl DynamicFamily {
 
         // Clear the flag, which may still be set from a time when the process had no free slots.
         self.is_full.store(false, Ordering::Relaxed);
+        // A handle or a guard cannot be refused, because the caller may be about to set the gauge.
+        if !is_adopted && self.lost_changes().is_some_and(|changes| !changes.is_settled(hash)) {
+            let change = GaugeChange::Set(f64::NAN.to_bits());
+            apply(Update::Gauge { slot: guard.slot() as u32, change });
+        }
         set_gauge(&guard);
         let (registration, _) = guard.series();
         let is_guest = registration.has(Flag::Member) && registration.labels().len() == 1;

@@ -10,8 +10,9 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// Marks a cell in which a gauge was set. Changes are even numbers, so none of them clears this.
-const WAS_SET: u64 = 1;
+/// Marks a cell with a gauge that was set, or has had a handle. Changes are even numbers, so none of
+/// them clears this.
+const UNKNOWN: u64 = 1;
 
 #[derive(Debug)]
 pub(super) struct LostChanges(Box<[AtomicU64]>);
@@ -45,9 +46,10 @@ impl LostChanges {
         self.cell(hash).fetch_add(change.wrapping_mul(hash | 1) << 1, Ordering::Relaxed);
     }
 
-    pub(super) fn set(&self, hash: u64, value: f64) {
-        if value != 0.0 && self.cell(hash).load(Ordering::Relaxed) & WAS_SET == 0 {
-            self.cell(hash).fetch_or(WAS_SET, Ordering::Relaxed);
+    /// Records that the gauge with `hash` has a value that no later change can settle.
+    pub(super) fn give_up(&self, hash: u64) {
+        if self.cell(hash).load(Ordering::Relaxed) & UNKNOWN == 0 {
+            self.cell(hash).fetch_or(UNKNOWN, Ordering::Relaxed);
         }
     }
 }

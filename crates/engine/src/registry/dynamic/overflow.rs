@@ -272,7 +272,10 @@ impl DynamicFamily {
         match (hashes, lost_changes, purpose) {
             (Some(hashes), _, _) => hashes.insert(hash),
             (_, Some(changes), Purpose::Add(bits)) => changes.add(hash, f64::from_bits(bits)),
-            (_, Some(changes), Purpose::Set(bits)) => changes.set(hash, f64::from_bits(bits)),
+            (_, Some(changes), Purpose::Set(0)) if changes.is_settled(hash) => {}
+            (_, Some(changes), Purpose::Set(_) | Purpose::Handle | Purpose::OwningHandle) => {
+                changes.give_up(hash);
+            }
             _ => {}
         }
     }
