@@ -259,13 +259,13 @@ fn read_changed(
             extremes = Extremes::default();
         }
 
-        let is_beyond_bounds = match row_cells {
-            Cells::None => family.bounds.last().is_some_and(|last| extremes.max > *last),
-            _ => next.as_ref().and_then(HistogramSnapshot::explicit).is_some_and(|all| {
-                all.cumulative().last().is_some_and(|within| *within < all.count())
-            }),
-        };
-        if is_beyond_bounds {
+        // NaN also counts above the last bound, but other bounds would not help.
+        let cells = next.as_ref().filter(|_| row_cells != Cells::None).and_then(|it| it.explicit());
+        if family.bounds.last().is_some_and(|last| extremes.max > *last)
+            || cells.is_some_and(|all| {
+                !all.sum().is_nan() && all.cumulative().last().is_some_and(|n| *n < all.count())
+            })
+        {
             warn_if_beyond_default_bounds(definition);
         }
         if let (Some(increases), Some(next)) = (&mut increases, &next) {

@@ -136,7 +136,7 @@ impl Registry {
         let is_older = |registration: &Arc<Registration>| {
             registration.serial_number() < id
                 && !registration.has(Flag::Ended)
-                && registration.labels().any(|labels| labels.includes((&self.scope).into()))
+                && registration.scope.as_ref().is_some_and(|scope| scope.labels == self.scope)
         };
         self.inner.with_tables(|tables| {
             tables.families.get(name).is_some_and(|metric| {
