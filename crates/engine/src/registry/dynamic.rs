@@ -248,8 +248,8 @@ struct MemberState {
     has_timers: bool,
     /// The series was registered outside the family.
     is_adopted: bool,
-    /// The series was a member of another family first. It then only leaves this family when it is
-    /// idle, whatever else holds it, and the other family decides when it ends.
+    /// The series was a member of another family first. When it is due for removal, it only leaves
+    /// this family, and the other decides when it ends.
     is_guest: bool,
     /// The series was added after the family had overflowed, so the overflow series may have some
     /// of its updates.
@@ -489,6 +489,11 @@ impl MemberState {
     /// The labels of the series, without those that it shares with its scope.
     fn own_labels(&self) -> &[(String, String)] {
         self.guard.series().1.own
+    }
+
+    /// Whether the series has a handle. The guard of a guest's other family is none.
+    fn has_handles(&self) -> bool {
+        self.guard.has_more_handles_than(self.is_guest.into())
     }
 
     /// Keeps the series from being removed at the next sweep, because it was looked up.

@@ -474,8 +474,13 @@ impl SlotGuard {
 
     /// Like [`SlotGuard::has_other_holders`], without the timers.
     pub(super) fn has_other_handles(&self) -> bool {
+        self.has_more_handles_than(0)
+    }
+
+    /// Whether there are more than `count` other handles.
+    pub(super) fn has_more_handles_than(&self, count: usize) -> bool {
         // Two references are expected: this guard, and the series in the registry.
-        let is_shared = |owner: &SlotGuard| Arc::strong_count(&owner.registration) > 2;
+        let is_shared = |owner: &SlotGuard| Arc::strong_count(&owner.registration) > 2 + count;
         match self.registration.rare_content() {
             Some(RareContent::Owners(owners)) => {
                 Arc::strong_count(&self.registration) > 1 || owners.iter().any(is_shared)

@@ -548,3 +548,32 @@ fn a_series_of_two_families_ends_when_it_has_expired_in_both() {
         assert_eq!(after_a_long_time(), expires.contains(&false).then_some(3), "{expires:?}");
     }
 }
+
+#[test]
+fn a_gauge_of_two_families_ends_with_the_last_of_them() {
+    for step in 0..4 {
+        let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
+        let engine = manual_engine_with_clock(&registry, &clock);
+        let of_all: FamilyOf<Gauge, [String; 2]> =
+            registry.metric("lag", "Lag.").keys(["shard", "key"]).family_of().unwrap();
+        let scope = registry.scope([("shard", "7")]).unwrap();
+        let of_scope: FamilyOf<Gauge, [String; 1]> =
+            scope.metric("lag", "Lag.").keys(["key"]).family_of().unwrap();
+        let exported =
+            || (0..6).map(|_| engine.refresh()).fold(None, |_, now| now.gauge("lag").ok());
+        of_all.at(["7", "a"]).set(1.0);
+        of_scope.at(["a"]).add(1.0);
+        if step % 2 == 0 {
+            of_all.unregister()
+        } else {
+            of_all.forget("key", "a")
+        }
+        assert_eq!(exported(), Some(2.0), "{step}");
+        if step / 2 == 0 {
+            of_scope.unregister()
+        } else {
+            of_scope.forget("key", "a")
+        }
+        assert_eq!(exported(), None, "{step}");
+    }
+}

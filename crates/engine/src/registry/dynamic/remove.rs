@@ -13,6 +13,7 @@ use crate::registry::registration::Flag;
 use crate::registry::series_labels::SeriesLabels;
 use crate::registry::unregister::RemovedItems;
 use crate::registry::{Holder, Registration, Tables};
+use std::collections::HashSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -64,7 +65,7 @@ impl DynamicFamily {
         });
     }
 
-    /// Ends the family and the series that it created. A [pinned](DynamicFamily::pin) family only
+    /// Ends the family, and the series that it created and no other family has. A [pinned](DynamicFamily::pin) family only
     /// loses its members.
     pub(in crate::registry) fn end(&self, tables: &mut Tables, removed: &mut RemovedItems) {
         if self.is_rejected || self.has_ended() {
@@ -73,7 +74,9 @@ impl DynamicFamily {
         let is_pinned = self.is_pinned.load(Ordering::Relaxed);
         self.has_ended.store(!is_pinned, Ordering::Release);
         let members = self.take_all_members();
-        for entry in members.iter().filter(|entry| !entry.is_adopted) {
+        let own = members.iter().filter(|entry| !entry.is_adopted);
+        let taken_over = self.hand_over(tables, own.clone());
+        for entry in own.filter(|entry| !taken_over.contains(&entry.guard.slot())) {
             entry.end(tables, removed);
         }
         if is_pinned {
@@ -84,6 +87,28 @@ impl DynamicFamily {
             family.dynamic_families.take(self.constant_labels());
         }
         tables.remove_family_if_unused(&self.definition.name);
+    }
+
+    /// Gives the series of `members` to the families in which they are guests, and returns the slots
+    /// of those series.
+    fn hand_over<'a>(
+        &self,
+        tables: &Tables,
+        members: impl Iterator<Item = &'a MemberState>,
+    ) -> HashSet<usize> {
+        let shared = members.filter(|entry| entry.guard.registration().has(Flag::Adopted));
+        let shared = HashSet::<usize>::from_iter(shared.map(|entry| entry.guard.slot()));
+        let metric = tables.families.get(self.name()).filter(|_| !shared.is_empty());
+        let mut taken_over = HashSet::new();
+        for other in metric.into_iter().flat_map(|metric| metric.dynamic_families.iter()) {
+            for entry in &mut other.family.lock().states {
+                let slot = entry.guard.slot();
+                if entry.is_guest && shared.contains(&slot) && taken_over.insert(slot) {
+                    (entry.is_guest, entry.is_adopted) = (false, false);
+                }
+            }
+        }
+        taken_over
     }
 
     /// Drops the members whose series belong to `registration`, which is about to end.

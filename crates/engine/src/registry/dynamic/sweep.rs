@@ -74,10 +74,10 @@ impl DynamicFamily {
             for entry in states[start..end].iter_mut().rev() {
                 // A gauge that was registered outside the family keeps its value until it is
                 // unregistered.
-                if entry.is_adopted && self.definition.kind == Kind::Gauge {
+                if entry.is_adopted && !entry.is_guest && self.definition.kind == Kind::Gauge {
                     continue;
                 }
-                let has_handle = !entry.is_guest && entry.guard.has_other_handles();
+                let has_handle = entry.has_handles();
                 if entry.is_owned_by_handles || entry.is_forgotten {
                     // A series that was registered outside the family notifies its own scope.
                     let will_notify =
@@ -194,7 +194,8 @@ impl DynamicFamily {
             let has_successor =
                 tables.families[&self.definition.name].waiting.newest(labels).is_some();
             if has_successor
-                || !entry.is_guest && entry.guard.has_other_holders()
+                // In this order, because a handle can start a timer just before it is dropped.
+                || entry.has_handles() || entry.guard.has_timers()
                 || !members.aliases.keys_of(entry).all(|member| member.lease.end())
             {
                 renew(entry, &members.aliases);
