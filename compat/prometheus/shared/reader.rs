@@ -23,6 +23,10 @@ pub(super) struct Reader {
     latest: ForkLock<Option<(Vec<MetricFamily>, Instant)>>,
 }
 
+fn after(duration: Duration) -> Instant {
+    Instant::now().checked_add(duration).unwrap_or_else(Instant::now)
+}
+
 impl Reader {
     pub(super) fn new(collector: Arc<dyn Collector>) -> Reader {
         Reader { collector, latest: ForkLock::default() }
@@ -34,10 +38,10 @@ impl Reader {
             return self.collector.collect();
         }
         if let Some((_, until)) = &mut *self.latest.lock() {
-            *until = (Instant::now() + PATIENCE).min(*until);
+            *until = after(PATIENCE).min(*until);
         }
         let families = self.collector.collect();
-        *self.latest.lock() = Some((families.clone(), Instant::now() + READING_LIFETIME));
+        *self.latest.lock() = Some((families.clone(), after(READING_LIFETIME)));
         families
     }
 
