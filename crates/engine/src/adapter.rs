@@ -24,9 +24,7 @@ pub use crate::record::lease::{Lease, LeasedBuckets};
 pub use crate::record::outlet::{CounterOutlet, HistogramOutlet};
 pub use crate::record::stages::list_if_slow;
 pub use crate::record::timing::nanoseconds_of;
-pub use crate::registry::amendments::{Amendments, add_amending_collector};
 pub use crate::registry::attached::{attached, attached_to_root, loosely_attached, shared};
-pub use crate::registry::carried::{Carried, carried, carrying};
 pub use crate::registry::collectors::{
     add_named_collector, add_weak_collector, keep_while_running, when_running,
 };
@@ -34,9 +32,11 @@ pub use crate::registry::combinations::{combinations_of, declare_combination};
 pub use crate::registry::configure::{configured_buckets, configured_family_limit};
 pub use crate::registry::dynamic::size::FamilySize;
 pub use crate::registry::expiry::{add_sweeper, unbind};
-pub use crate::registry::giving_way::giving_way;
 pub use crate::registry::idle::{ExpiryAction, IdleState, Sweep, SweepContext};
+pub use crate::registry::name_precedence::giving_way;
 pub use crate::registry::start_times::had_snapshot;
+pub use crate::registry::values_after_cut::{Amendments, add_amending_collector};
+pub use crate::registry::view_context::{Carried, carried, carrying};
 pub use crate::registry::watch::Watch;
 pub use crate::registry::{SlotGuard, declare_bundle, scope_without_overridden, with_new_owner};
 pub use crate::time::timer_clock::{TimerInstant, wall_time};

@@ -15,9 +15,9 @@ use super::periodic::is_periodic_snapshot;
 use super::sources::{Source, Sources};
 use crate::logging::{Level, log_message};
 use crate::peaks::HistogramPeaks;
-use crate::registry::amendments::{Amender, Amendments};
 use crate::registry::layout::current_layout;
 use crate::registry::slowest::DrainedOperations;
+use crate::registry::values_after_cut::{Amender, Amendments};
 use crate::registry::{Callback, Registry, Rejected, idle};
 use crate::time::engine_clock::{Clock, Moment};
 use crate::{Definition, Error, Kind, Snapshot};
@@ -164,7 +164,7 @@ impl SnapshotBuilder {
         BuiltSnapshot { snapshot, cut, panics: panics + collector_panics }
     }
 
-    /// Lets collectors [amend](crate::registry::amendments) `columns`, and returns how many panicked.
+    /// Lets collectors [amend](crate::registry::values_after_cut) `columns`, and returns how many panicked.
     /// The caller must not hold any process-wide lock.
     fn amend(&self, columns: &mut Columns) -> u64 {
         let amenders = std::mem::take(&mut self.registry.inner.lock().amenders);

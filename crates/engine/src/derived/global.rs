@@ -3,7 +3,7 @@
 //! [`global!`](crate::global) places a function in the section of the executable whose functions
 //! the loader calls before `main`. That function only links a [`Node`] into a list. It takes no
 //! lock, because that would install the fork handlers. An engine that starts on the global registry
-//! walks the list, and registers [placeholders](crate::registry::giving_way) for each unused
+//! walks the list, and registers [placeholders](crate::registry::name_precedence) for each unused
 //! struct.
 
 use super::metrics::{Metrics, register_global, register_placeholders};

@@ -7,8 +7,8 @@ use crate::logging::{Level, log_message};
 use crate::options::Options;
 use crate::registry::companions::peak_help;
 use crate::registry::configure::configured_family_limit;
-use crate::registry::early::EarlyMetric;
-use crate::registry::giving_way::GivesWay;
+use crate::registry::early_metrics::EarlyMetric;
+use crate::registry::name_precedence::GivesWay;
 use crate::registry::{declare_once, declare_unused, with_new_owner};
 use crate::{Buckets, Error, Kind, MetricBuilder, Registry, SummarySettings, Unit};
 use std::collections::BTreeSet;
@@ -303,7 +303,7 @@ pub(super) fn register_global(owner: &'static Struct, address: usize) -> Result<
 }
 
 /// Exports the series of the unused global struct at `address` at zero, as
-/// [placeholders](crate::registry::giving_way), and declares its panels.
+/// [placeholders](crate::registry::name_precedence), and declares its panels.
 ///
 /// A placeholder that is refused is not an error. The struct's first use logs any that matters.
 ///

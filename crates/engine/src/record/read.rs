@@ -5,7 +5,7 @@ use super::gauge;
 use super::target::Storage;
 use crate::limits::DEFAULT_CUT_TIMEOUT;
 use crate::registry::allocation::Place;
-use crate::registry::amendments::Amendments;
+use crate::registry::values_after_cut::Amendments;
 use crate::{Counter, Gauge, Unit};
 use std::ops::Range;
 use std::time::Duration;

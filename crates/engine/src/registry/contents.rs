@@ -37,7 +37,7 @@ pub(super) struct ScopeContents {
     pub(super) families: Vec<Arc<DynamicFamily>>,
     /// By their keys in the registry's list of collectors.
     pub(super) collectors: BTreeMap<u64, Item>,
-    /// The gauge callbacks that [stand by](super::standby), oldest first.
+    /// The gauge callbacks that [stand by](super::displaced_callbacks), oldest first.
     pub(super) standby: Vec<Arc<Registration>>,
     /// Sorted by key.
     pub(super) attached: Vec<AttachedValue>,

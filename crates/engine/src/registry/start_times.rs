@@ -4,7 +4,7 @@
 //! includes the total gives the counter a new identity, so that readers see a new series with a
 //! baseline. This also holds if earlier snapshots had the counter without the total.
 
-use super::notes::Notes;
+use super::side_table::Notes;
 use super::{Registration, Registry, RegistryInner, SlotGuard};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};

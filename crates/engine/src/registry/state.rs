@@ -5,13 +5,12 @@ use super::contents::Scopes;
 use super::dynamic::{DynamicFamily, RecentKeys};
 use super::edits::{Edit, EditLog};
 use super::family::MetricFamily;
-use super::giving_way::GivingWay;
 use super::hook::{Hooks, StartCallback};
 use super::idle::Sweep;
 use super::interner::Interner;
 use super::late_gauges::LateGauges;
 use super::list::List;
-use super::notes::Notes;
+use super::name_precedence::GivingWay;
 use super::registration::{Registration, SlotGuard};
 use super::rejected::Rejected;
 use super::resume_state::ResumeState;
@@ -19,6 +18,7 @@ use super::scope::Scope;
 use super::series::Series;
 use super::series_labels::SeriesLabels;
 use super::settings::{RegistrySettings, Settings};
+use super::side_table::Notes;
 use super::slowest::SlowestTables;
 use super::watch::Watches;
 use once_cell::race::OnceBox;
@@ -114,7 +114,7 @@ pub(crate) struct Tables {
     /// The hooks that are called before each snapshot.
     pub(super) collectors: Hooks,
     /// The collectors that have asked to amend the next snapshot.
-    pub(crate) amenders: Vec<super::amendments::Amender>,
+    pub(crate) amenders: Vec<super::values_after_cut::Amender>,
     /// The slowest operations of each metric that has stages.
     pub(crate) slowest: SlowestTables,
     /// See [`add_slow_operations`](super::slowest::add_slow_operations).
@@ -136,7 +136,7 @@ pub(crate) struct Tables {
     /// The descriptions of global structs that were not used when an engine started.
     pub(super) unused_bundles: Vec<Arc<crate::declaration::Bundle>>,
     /// The metrics that were registered without making the settings final.
-    pub(super) early_metrics: Vec<super::early::EarlyMetric>,
+    pub(super) early_metrics: Vec<super::early_metrics::EarlyMetric>,
     /// A random ID that distinguishes this registry's counts from those of another registry or
     /// process.
     pub(super) random_id: Option<u64>,

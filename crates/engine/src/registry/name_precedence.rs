@@ -50,7 +50,7 @@ impl GivesWay {
         matches!(self, GivesWay::ToAll(_))
     }
 
-    /// Whether the metrics belong to a global struct, and so are [early](super::early).
+    /// Whether the metrics belong to a global struct, and so are [early](super::early_metrics).
     pub(super) fn is_global(self) -> bool {
         matches!(self, GivesWay::NeverAsGlobal(_) | GivesWay::ToAll(_))
     }
