@@ -141,7 +141,7 @@ pub struct Registry {
     owner: Option<Arc<Owner>>,
     /// Whether the metrics of this view [give way](giving_way) to others.
     gives_way: GivesWay,
-    carried: Option<Arc<dyn carried::Carried>>,
+    carried: Option<Arc<dyn view_context::Carried>>,
 }
 
 impl fmt::Debug for Registry {
