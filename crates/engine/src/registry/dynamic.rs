@@ -246,14 +246,22 @@ struct MemberState {
     is_forgotten: bool,
     /// Whether a timer has kept the series from expiring, and was still running at the last sweep.
     has_timers: bool,
-    /// The series was registered outside the family.
-    is_adopted: bool,
-    /// The series was a member of another family first. When it is due for removal, it only leaves
-    /// this family, and the other decides when it ends.
-    is_guest: bool,
+    origin: Origin,
     /// The series was added after the family had overflowed, so the overflow series may have some
     /// of its updates.
     was_added_after_overflow: bool,
+}
+
+/// Where the series of a member comes from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Origin {
+    /// The family has created it, or taken it over from one that has ended.
+    Own,
+    /// It was registered outside any family.
+    Adopted,
+    /// It was a member of another family first. When it is due for removal, it only leaves this
+    /// family, and the other decides when it ends.
+    Guest,
 }
 
 /// A value of [`DynamicFamily::pending_removals`]: no member waits for removal.
@@ -493,7 +501,7 @@ impl MemberState {
 
     /// Whether the series has a handle. The guard of a guest's other family is none.
     fn has_handles(&self) -> bool {
-        self.guard.has_more_handles_than(self.is_guest.into())
+        self.guard.has_more_handles_than((self.origin == Origin::Guest).into())
     }
 
     /// Keeps the series from being removed at the next sweep, because it was looked up.

@@ -70,7 +70,8 @@ impl Fixture {
 #[test]
 fn series_that_rules_read_replace_others_in_a_full_history() {
     let fixture = Fixture::new(256 << 10);
-    let _filler = fixture.gauges("a_filler", 3_000);
+    // A larger metric would give way to the others even without a rule.
+    let _fillers = ["a_filler", "b_filler", "c_filler"].map(|name| fixture.gauges(name, 1_000));
     let down = fixture.gauges("z_down", 20);
     let requests = fixture.registry.counter("z_requests_total", "Test.").unwrap();
     down[7].set(1.0);

@@ -6,7 +6,7 @@
 
 use super::key::{Packed, is_key};
 use super::removals::ALL_MEMBERS;
-use super::{DynamicFamily, MemberList, MemberState, hash_of};
+use super::{DynamicFamily, MemberList, MemberState, Origin, hash_of};
 use crate::Kind;
 use crate::registry::contents::ScopeContents;
 use crate::registry::registration::Flag;
@@ -74,7 +74,7 @@ impl DynamicFamily {
         let is_pinned = self.is_pinned.load(Ordering::Relaxed);
         self.has_ended.store(!is_pinned, Ordering::Release);
         let members = self.take_all_members();
-        let own = members.iter().filter(|entry| !entry.is_adopted);
+        let own = members.iter().filter(|entry| entry.origin == Origin::Own);
         let taken_over = self.hand_over(tables, own.clone());
         for entry in own.filter(|entry| !taken_over.contains(&entry.guard.slot())) {
             entry.end(tables, removed);
@@ -103,8 +103,11 @@ impl DynamicFamily {
         for other in metric.into_iter().flat_map(|metric| metric.dynamic_families.iter()) {
             for entry in &mut other.family.lock().states {
                 let slot = entry.guard.slot();
-                if entry.is_guest && shared.contains(&slot) && taken_over.insert(slot) {
-                    (entry.is_guest, entry.is_adopted) = (false, false);
+                if entry.origin == Origin::Guest
+                    && shared.contains(&slot)
+                    && taken_over.insert(slot)
+                {
+                    entry.origin = Origin::Own;
                 }
             }
         }

@@ -10,7 +10,7 @@
 //! it is forgotten, or until it is zero after it has had a guard.
 
 use super::aliases::Aliases;
-use super::{DynamicFamily, MUST_SWEEP, Member, MemberList, MemberState, NO_REMOVALS};
+use super::{DynamicFamily, MUST_SWEEP, Member, MemberList, MemberState, NO_REMOVALS, Origin};
 use crate::Kind;
 use crate::registry::Tables;
 use crate::registry::allocation::is_float;
@@ -74,14 +74,14 @@ impl DynamicFamily {
             for entry in states[start..end].iter_mut().rev() {
                 // A gauge that was registered outside the family keeps its value until it is
                 // unregistered.
-                if entry.is_adopted && !entry.is_guest && self.definition.kind == Kind::Gauge {
+                if entry.origin == Origin::Adopted && self.definition.kind == Kind::Gauge {
                     continue;
                 }
                 let has_handle = entry.has_handles();
                 if entry.is_owned_by_handles || entry.is_forgotten {
                     // A series that was registered outside the family notifies its own scope.
                     let will_notify =
-                        !entry.is_adopted && entry.guard.registration().notifies_scope();
+                        entry.origin == Origin::Own && entry.guard.registration().notifies_scope();
                     all_await_handle_drop &= has_handle && will_notify;
                 }
                 match self.step(entry, aliases, context, has_handle, was_skipped) {
@@ -208,7 +208,7 @@ impl DynamicFamily {
             }
             // The series' slots are freed once both the entry and the series have been dropped.
             let entry = members.remove(position, &self.table);
-            if !entry.is_guest {
+            if entry.origin != Origin::Guest {
                 let (registration, labels) = entry.guard.series();
                 tables.remove(registration, labels);
                 tables.scopes.remove_expired(registration);
