@@ -147,9 +147,8 @@ impl HistogramSnapshot {
 
     /// Returns the sum of all values, in the recorded unit.
     ///
-    /// The sum is exact as long as the number of values recorded between two snapshots, times the
-    /// width of their buckets, is below 2⁶⁴. This allows, for example, 500 million durations of an
-    /// hour in nanoseconds. Beyond that, the result is a lower bound.
+    /// The sum is exact for up to 2³⁷ values between two snapshots. Beyond that, it can be a lower
+    /// bound.
     ///
     /// The sum of a float histogram is rounded, and a negative sum is returned as zero; use
     /// [`HistogramSnapshot::sum_exported`] instead.

@@ -125,11 +125,10 @@ fn a_sum_beyond_64_bits_is_exact() {
         let histogram = registry.metric(name, "Values.").precision(precision).histogram().unwrap();
         let mut random = Random::new(precision.figures().into());
         let mut sum = 0u128;
-        for _ in 0..50 {
-            // The sum is exact if, for each power of two, the number of values per snapshot times
-            // their bucket width is below 2⁶⁴. At one significant figure, the width is 2⁵⁶ for
-            // these 200 values, and 2⁵⁹ for the 10 that follow.
-            for _ in 0..200 {
+        for _ in 0..5 {
+            // These values overflow the journal, and their offsets in their buckets add up to more
+            // than 2⁶⁴.
+            for _ in 0..40_000 {
                 let value = (1 << 60) + (random.next() >> 6);
                 histogram.record(value);
                 sum += u128::from(value);
@@ -138,6 +137,11 @@ fn a_sum_beyond_64_bits_is_exact() {
                 let value = u64::MAX - random.below(1 << 30);
                 histogram.record(value);
                 sum += u128::from(value);
+            }
+            for n in [1 << 20, 1 << 31, 1 << 40] {
+                let value = (1 << 60) + (random.next() >> 6);
+                histogram.record_n(value, n);
+                sum += u128::from(value) * u128::from(n);
             }
             histogram.record(0);
             assert_eq!(engine.refresh().histogram(name).unwrap().sum(), sum, "{name}");

@@ -16,6 +16,9 @@
 //! thread's own buffer, the unused count is full from the start, so the fast path refuses those
 //! values without a further test. Each value still increments one word of a published block, so the
 //! protocol is the same, and a cut never sees a piece without its bucket.
+//!
+//! A block of large values also has the *high word* of its sum, between its counts and its side
+//! counts. The fast path refuses a value that would carry into that word.
 
 use super::ReadMode;
 use super::pool::{MAX, MIN, Pool, load_link, publish, resolve_link};
@@ -37,6 +40,14 @@ const FULL: u32 = 1 << 31;
 /// The size of the side counts of one split: the values below it, and the piece above it. Only the
 /// first split of a bucket uses the former.
 const SIDE_BYTES: usize = 16;
+/// The lowest bit position whose block has a high word. For smaller values, the counts and the low
+/// word [determine the sum](Counts::add_block) of up to 2³⁷ values.
+const FIRST_LARGE_POSITION: u32 = 32;
+
+/// Returns the size of the high word in the block for values whose highest bit is at `position`.
+const fn high_word_bytes(position: u32) -> usize {
+    if position < FIRST_LARGE_POSITION { 0 } else { 8 }
+}
 
 /// How a histogram is divided into buckets and pieces.
 #[derive(Clone, Copy, Debug)]
@@ -94,7 +105,13 @@ impl BlockLayout {
     #[inline]
     fn sides(self, position: u32) -> usize {
         let bytes = if self.0 & Self::WIDE == 0 { LOCAL_COUNT_BYTES } else { 8 };
-        self.offset(bucket_indices(position, self.shift()).end, bytes)
+        self.offset(bucket_indices(position, self.shift()).end, bytes) + high_word_bytes(position)
+    }
+
+    /// Returns the offset of the high word of that block, if it has one.
+    #[inline]
+    fn high_word(self, position: u32) -> Option<usize> {
+        (position >= FIRST_LARGE_POSITION).then(|| self.sides(position) - 8)
     }
 
     /// Returns the offset of the side count for `value`, if its bucket has a split.
@@ -147,26 +164,30 @@ pub(crate) fn local_descriptor(buffer: ArenaPtr, slot: usize) -> ArenaPtr {
 /// Records a value `n` times in the calling thread's own buffer. `descriptor` is the result of
 /// [`local_descriptor`].
 ///
-/// Returns `false` if there is no block for the value, if its bucket's count is full, or if `n` is
-/// not between 1 and 2³¹.
+/// Returns `false` if there is no block for the value, if its bucket's count is full, if the low
+/// word of the block's sum would overflow, or if `n` is not between 1 and 2³¹.
 #[inline(always)]
 pub(crate) fn try_record(buffer: ArenaPtr, descriptor: ArenaPtr, value: u64, n: u64) -> bool {
     let entry = descriptor.byte_add(entry_offset(value));
     let layout = BlockLayout(entry.load_unsync(LAYOUT));
-    let Ok(n @ 1..=FULL) = u32::try_from(n) else { return false };
-    if layout.0 == 0
-        || !buffer.try_add_u32(layout.offset(value >> layout.shift(), LOCAL_COUNT_BYTES), n)
-    {
+    let (1.., Ok(count @ 1..=FULL)) = (layout.0, u32::try_from(n)) else { return false };
+    let Some(sum) = value.checked_mul(n).and_then(|it| it.checked_add(entry.load_unsync(SUM)))
+    else {
+        return false;
+    };
+    if !buffer.try_add_u32(layout.offset(value >> layout.shift(), LOCAL_COUNT_BYTES), count) {
         return false;
     }
-    add_to_totals(descriptor, entry, value, n);
+    entry.store(SUM, sum);
+    widen_extremes(descriptor, value);
     true
 }
 
-/// Like [`try_record`], for a value whose bucket has one of the histogram's `splits`. It is inlined so
-/// that a value without a block, which is on its way to the journal, pays only for the first test.
+/// Like [`try_record`], but also takes a value whose bucket has one of the histogram's `splits`, or
+/// that carries into the high word. It is inlined so that a value without a block, which is on its
+/// way to the journal, pays only for the first test.
 #[inline(always)]
-pub(crate) fn try_record_split<'a>(
+pub(crate) fn try_record_slowly<'a>(
     buffer: ArenaPtr,
     descriptor: ArenaPtr,
     splits: impl FnOnce() -> Option<&'a Splits>,
@@ -175,17 +196,25 @@ pub(crate) fn try_record_split<'a>(
 ) -> bool {
     let entry = descriptor.byte_add(entry_offset(value));
     let layout = BlockLayout(entry.load_unsync(LAYOUT));
-    let (1.., Ok(n @ 1..=FULL)) = (layout.0, u32::try_from(n)) else { return false };
-    let Some(offset) = layout.side_count(splits(), value) else { return false };
-    buffer.add_exclusive(offset, n.into());
-    add_to_totals(descriptor, entry, value, n);
+    let (1.., Ok(count @ 1..=FULL)) = (layout.0, u32::try_from(n)) else { return false };
+    if let Some(offset) = layout.side_count(splits(), value) {
+        buffer.add_exclusive(offset, n);
+    } else if !buffer.try_add_u32(layout.offset(value >> layout.shift(), LOCAL_COUNT_BYTES), count)
+    {
+        return false;
+    }
+    let sum = u128::from(entry.load_unsync(SUM)) + u128::from(value) * u128::from(n);
+    entry.store(SUM, sum as u64);
+    if let Some(offset) = layout.high_word((value | 1).ilog2()) {
+        buffer.add_exclusive(offset, (sum >> 64) as u64);
+    }
+    widen_extremes(descriptor, value);
     true
 }
 
-/// Updates the sum and the extremes, in the calling thread's own buffer.
+/// Updates the extremes, in the calling thread's own buffer.
 #[inline(always)]
-fn add_to_totals(descriptor: ArenaPtr, entry: ArenaPtr, value: u64, n: u32) {
-    entry.add_exclusive(SUM, value.wrapping_mul(n.into()));
+fn widen_extremes(descriptor: ArenaPtr, value: u64) {
     if value < descriptor.load_unsync(MIN) {
         descriptor.store(MIN, value);
     }
@@ -198,8 +227,7 @@ fn add_to_totals(descriptor: ArenaPtr, entry: ArenaPtr, value: u64, n: u32) {
 /// from `pool` if necessary. Returns `false` if the pool or the count is full.
 pub(crate) fn record(pool: Pool<'_>, slot: usize, scheme: Scheme, value: u64, n: u64) -> bool {
     block_for(pool, slot, scheme, value, false).is_some_and(|(descriptor, _)| {
-        try_record(pool.buffer, descriptor, value, n)
-            || try_record_split(pool.buffer, descriptor, || scheme.splits, value, n)
+        try_record_slowly(pool.buffer, descriptor, || scheme.splits, value, n)
     })
 }
 
@@ -217,7 +245,13 @@ pub(crate) fn record_shared(
     let side_count = layout.side_count(scheme.splits, value);
     let count = side_count.unwrap_or(layout.offset(value >> layout.shift(), 8));
     pool.buffer.word(count).fetch_add(n, Ordering::Relaxed);
-    descriptor.word(entry_offset(value) + SUM).fetch_add(value.wrapping_mul(n), Ordering::Relaxed);
+    let added = u128::from(value) * u128::from(n);
+    let low = descriptor.word(entry_offset(value) + SUM).fetch_add(added as u64, Ordering::Relaxed);
+    if let carry @ 1.. = ((u128::from(low) + added) >> 64) as u64
+        && let Some(offset) = layout.high_word((value | 1).ilog2())
+    {
+        pool.buffer.word(offset).fetch_add(carry, Ordering::Relaxed);
+    }
     if value < descriptor.load(MIN) {
         descriptor.word(MIN).fetch_min(value, Ordering::Relaxed);
     }
@@ -245,7 +279,8 @@ fn block_for(
             let (position, shift) = ((value | 1).ilog2(), scheme.shape.octave(value));
             let (indices, splits) = (bucket_indices(position, shift), scheme.splits_in(position));
             let count_len = (indices.end - indices.start) as usize;
-            let link = pool.allocate(count_bytes * count_len + SIDE_BYTES * splits.len())?;
+            let other_bytes = high_word_bytes(position) + SIDE_BYTES * splits.len();
+            let link = pool.allocate(count_bytes * count_len + other_bytes)?;
             // `base` is the offset that the count at index zero would have. The subtraction cannot
             // underflow: the offset of the pool in its buffer exceeds the length of any block.
             let base = EMPTY_DESCRIPTOR as u64 + link - count_bytes as u64 * indices.start;
@@ -268,8 +303,10 @@ fn bucket_indices(position: u32, shift: u32) -> std::ops::Range<u64> {
 
 /// Returns the size of the block for `value` in a thread's own pool.
 pub(crate) fn local_block_bytes(shape: Shape, value: u64) -> usize {
-    let indices = bucket_indices((value | 1).ilog2(), shape.octave(value));
-    (LOCAL_COUNT_BYTES * (indices.end - indices.start) as usize).next_multiple_of(POOL_UNIT)
+    let position = (value | 1).ilog2();
+    let indices = bucket_indices(position, shape.octave(value));
+    let count_bytes = LOCAL_COUNT_BYTES * (indices.end - indices.start) as usize;
+    (count_bytes + high_word_bytes(position)).next_multiple_of(POOL_UNIT)
 }
 
 /// Returns the maximum number of bytes that one histogram can occupy in a shared pool.
@@ -279,7 +316,9 @@ pub(crate) fn worst_case_bytes(Scheme { shape, splits }: Scheme) -> usize {
         return POOL_UNIT;
     }
     let buckets = |position: usize| 1usize << position.clamp(1, shape.half_bits() as usize);
-    let block_bytes = |position| (8 * buckets(position)).next_multiple_of(POOL_UNIT);
+    let block_bytes = |position| {
+        (8 * buckets(position) + high_word_bytes(position as u32)).next_multiple_of(POOL_UNIT)
+    };
     // The side counts of a block are rounded up to a unit.
     let side_bytes = POOL_UNIT * splits.map_or(0, Splits::len);
     DESCRIPTOR_BYTES + (0..BIT_POSITIONS).map(block_bytes).sum::<usize>() + side_bytes
@@ -294,8 +333,8 @@ pub(crate) struct Block<'a> {
     pub(crate) lowest: u64,
     pub(crate) buckets: &'a [u64],
     pub(crate) pieces: &'a [Piece],
-    /// The sum of the block's values modulo 2⁶⁴.
-    pub(crate) sum: u64,
+    /// The sum of the block's values, modulo 2⁶⁴ if it has no high word.
+    pub(crate) sum: u128,
     /// The minimum and maximum of the whole histogram in this buffer, not only of this block.
     pub(crate) extremes: Extremes,
 }
@@ -369,7 +408,8 @@ pub(crate) fn read(
             }
             values = scratch.iter().fold(values, |sum, count| sum.saturating_add(*count));
             let extremes = Extremes::new(min, max);
-            let sum = read_mode.read(entry, SUM);
+            let high = layout.high_word(position).map_or(0, |word| read_mode.read(buffer, word));
+            let sum = u128::from(high) << 64 | u128::from(read_mode.read(entry, SUM));
             each(Block { slot, lowest, buckets: scratch, pieces: &pieces, sum, extremes });
         }
     }

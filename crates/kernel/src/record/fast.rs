@@ -173,7 +173,7 @@ extern "C" fn record_slow(slot: usize, value: u64, n: u64, state: u64) {
     let buffer = current_buffer();
     // All values of a histogram can be near one bound, as timeouts are, so they get a short cut.
     let descriptor = buckets::local_descriptor(buffer, slot);
-    if !buckets::try_record_split(buffer, descriptor, || domain().splits(slot), value, n) {
+    if !buckets::try_record_slowly(buffer, descriptor, || domain().splits(slot), value, n) {
         write(Update::Record { slot: slot as u32, value, n });
     }
     leave(buffer, state);

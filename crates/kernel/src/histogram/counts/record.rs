@@ -98,11 +98,10 @@ impl Counts {
     /// Adds the counts of consecutive `buckets` of one octave, the first of which has the lower
     /// bound `first`.
     ///
-    /// `sum` is the sum of their values modulo 2⁶⁴. The bucket counts confine the true sum to a
-    /// range, whose size is at most the number of values times the width of a bucket. If that size
-    /// is below 2⁶⁴, only one sum in the range matches, so the true sum is recovered exactly.
-    /// Otherwise the result is a lower bound. A sum that is inconsistent with the buckets is
-    /// replaced by the nearest consistent sum.
+    /// `sum` is the sum of their values, either whole or modulo 2⁶⁴. The bucket counts confine the
+    /// true sum to a range, whose size is at most the number of values times the width of a bucket.
+    /// If that size is below 2⁶⁴, only one sum in the range matches modulo 2⁶⁴. A sum that is
+    /// inconsistent with the buckets is replaced by the nearest consistent sum.
     ///
     /// If `has_exact_extremes`, `extremes` are the exact smallest and largest value. Otherwise the
     /// buckets may have been read in the middle of an update, and `extremes` are adjusted to lie in
@@ -111,7 +110,7 @@ impl Counts {
         &mut self,
         first: u64,
         buckets: &[u64],
-        sum: u64,
+        sum: u128,
         extremes: Extremes,
         has_exact_extremes: bool,
     ) {
@@ -130,8 +129,11 @@ impl Counts {
             highest = index;
         }
         // Each value exceeds the lower bound of its bucket by at most the bucket's width minus one.
-        let slack = count.saturating_mul((1 << octave) - 1);
-        self.add(octave, counts(), recover_sum(sum, min_sum, slack));
+        let slack = u128::from(count) * ((1 << octave) - 1);
+        let is_whole = sum.checked_sub(min_sum).is_some_and(|excess| excess <= slack);
+        let slack = u64::try_from(slack).unwrap_or(u64::MAX);
+        let sum = if is_whole { sum } else { recover_sum(sum as u64, min_sum, slack) };
+        self.add(octave, counts(), sum);
         self.extremes.widen(if has_exact_extremes {
             extremes
         } else {

@@ -170,8 +170,8 @@ fn adding_blocks_matches_recording_their_values() {
         }
         // Adjusting extremes that are already exact must not change them.
         let mut adjusted = counts.clone();
-        adjusted.add_block(first, &buckets, sum, extremes, false);
-        counts.add_block(first, &buckets, sum, extremes, true);
+        adjusted.add_block(first, &buckets, sum.into(), extremes, false);
+        counts.add_block(first, &buckets, sum.into(), extremes, true);
         assert_matches(&counts, &model);
         assert_eq!(adjusted, counts);
     }
@@ -188,7 +188,7 @@ fn sums_are_clamped_to_the_buckets() {
     for (sum, expected) in cases.into_iter().chain([(opposite, max_sum), (opposite + 1, min_sum)]) {
         let mut counts = Counts::new(SHAPE);
         counts.add_block(512, &[0, 3], sum, NO_EXTREMES, false);
-        assert_eq!(counts.sum(), expected.into(), "{sum}");
+        assert_eq!(counts.sum(), expected, "{sum}");
     }
     // Two values in 512..=515 have a sum in 1024..=1030. Modulo 2⁶⁴, the given sum is equally far
     // from both ends of that range, and the upper end wins.
