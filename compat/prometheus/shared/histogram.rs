@@ -165,14 +165,13 @@ impl Histogram {
 
     timer_methods!(HistogramTimer);
 
-    /// Returns the sum of all values. This takes no lock, but reads the storage of each thread that
-    /// records in the histogram.
+    /// Returns the sum of all values; see [`Histogram::get_sample_count`] for the cost.
     pub fn get_sample_sum(&self) -> f64 {
-        f64::from_bits(self.0.bits())
+        self.0.sum()
     }
 
-    /// Returns the number of values. This takes no lock, but reads the storage of each thread that
-    /// records in the histogram.
+    /// Returns the number of values. This reads the storage of each thread that records in the
+    /// histogram. Once an engine exports the histogram, it takes microseconds and a process-wide lock.
     pub fn get_sample_count(&self) -> u64 {
         self.0.count()
     }

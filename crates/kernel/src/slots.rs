@@ -101,11 +101,13 @@ impl Slots {
     /// Allocates `len` neighbouring slots whose values are zero, and prepares the calling thread to
     /// use them.
     pub fn allocate(&mut self, class: Class, len: usize) -> Result<SlotRange, AllocError> {
-        self.allocate_unprepared(class, len).inspect(|range| self.prepare_for(*range))
+        self.reuse_or_allocate(class, &[], len).inspect(|range| self.prepare_for(*range))
     }
 
     /// Like [`Slots::allocate`], for histograms whose counts at bounds are exact. The slots take the
     /// elements of `splits` in turn, so `len` is a multiple of their number. All have these `figures`.
+    ///
+    /// The calling thread is not [prepared](Slots::prepare_for).
     pub fn allocate_with_splits(
         &mut self,
         figures: u8,
@@ -115,16 +117,6 @@ impl Slots {
         assert!(splits.iter().all(|splits| splits.shape() == Shape::new(figures)));
         assert!(len.is_multiple_of(splits.len()));
         self.reuse_or_allocate(Class::Histogram(figures), splits, len)
-            .inspect(|range| self.prepare_for(*range))
-    }
-
-    /// Like [`Slots::allocate`], but makes no memory of the calling thread resident.
-    pub fn allocate_unprepared(
-        &mut self,
-        class: Class,
-        len: usize,
-    ) -> Result<SlotRange, AllocError> {
-        self.reuse_or_allocate(class, &[], len)
     }
 
     fn reuse_or_allocate(
@@ -205,7 +197,7 @@ impl Slots {
             self.set_aside_single_scalars();
         }
         let range = if len <= room {
-            self.allocate_unprepared(Class::Scalar, len).ok()?
+            self.reuse_or_allocate(Class::Scalar, &[], len).ok()?
         } else {
             self.take_free(sort_of(Class::Scalar, None), len)?
         };
@@ -221,7 +213,7 @@ impl Slots {
         if self.used.scalars >= 8 * SLOTS_PER_PAGE
             && self.free.get_mut(&singles).is_none_or(|slots| slots.is_empty())
             && let Ok(SlotRange { slot, len, .. }) =
-                self.allocate_unprepared(Class::Scalar, SLOTS_PER_PAGE)
+                self.reuse_or_allocate(Class::Scalar, &[], SLOTS_PER_PAGE)
         {
             self.last_partition = None;
             self.free.entry(singles).or_default().extend((slot..slot + len).rev());

@@ -23,8 +23,8 @@ use tachometer_kernel::histogram::Shape;
 /// larger bound they store whole units, because billionths would soon overflow 64 bits.
 const LARGEST_FRACTIONAL_BOUND: f64 = 1e10;
 
-/// Returns the unit of a float histogram's HDR buckets. These are the fine internal buckets that
-/// the histogram keeps in addition to the counts at its `bounds`.
+/// Returns the unit of a float histogram's HDR buckets. These are the fine internal buckets from
+/// which its quantiles and its counts at `bounds` come.
 ///
 /// The unit's divisor depends only on `bounds`. `name` just chooses between nanoseconds and
 /// billionths, which have the same divisor.

@@ -2,20 +2,22 @@
 
 mod combine;
 mod explicit;
+pub mod float;
 pub mod parts;
 mod quantile;
 mod scale;
 
-use explicit::Explicit;
 pub use explicit::ExplicitBuckets;
+use explicit::{Explicit, recorded_sum};
 
 use crate::bounds::ReceivedBounds;
 use crate::definition::{DefinitionExt as _, try_precision_of};
 use crate::durations::DurationScale;
 use crate::splits::splits_of;
 use crate::{Definition, Error, Kind, Precision, Unit};
+use float::FloatTotals;
 use parts::HistogramCells;
-use std::sync::{Arc, LazyLock, OnceLock};
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 use tachometer_kernel::histogram::{Counts, Piece, Shape, SharedCounts};
 
@@ -66,11 +68,23 @@ impl HistogramSnapshot {
     /// of integers.
     pub fn explicit(&self) -> Option<&ExplicitBuckets> {
         match &self.explicit {
-            Explicit::Derived(bounds, cached) => {
-                let derive = || ExplicitBuckets::derive((*bounds).into(), &self.counts, self.unit);
-                Some(cached.get_or_init(|| Box::new(derive())))
-            }
+            Explicit::Derived { bounds, sum_cell, cached } => Some(cached.get_or_init(|| {
+                let totals = self.totals_with(sum_cell);
+                Box::new(ExplicitBuckets::derive((*bounds).into(), totals, self.unit))
+            })),
             other => other.stored(),
+        }
+    }
+
+    fn totals_with<'a>(&'a self, cells: &'a [u64]) -> FloatTotals<'a> {
+        FloatTotals { counts: Some(&self.counts), cells }
+    }
+
+    /// Returns the sum of a float histogram, without deriving its buckets.
+    fn float_sum(&self) -> Option<f64> {
+        match &self.explicit {
+            Explicit::Derived { sum_cell, .. } => Some(self.totals_with(sum_cell).sum(self.unit)),
+            other => other.stored().map(ExplicitBuckets::sum),
         }
     }
 
@@ -109,15 +123,11 @@ impl HistogramSnapshot {
         }
     }
 
-    /// Drops the buckets of a histogram that is about to be overwritten. Returns the allocation of
-    /// its explicit counts for reuse.
-    pub(crate) fn release_buckets(&mut self) -> Option<Arc<[u64]>> {
+    /// Drops the buckets of a histogram that is about to be overwritten.
+    pub(crate) fn release_buckets(&mut self) {
         static EMPTY: LazyLock<SharedCounts> = LazyLock::new(|| Counts::new(Shape::DEFAULT).into());
         self.counts = EMPTY.clone();
-        match std::mem::replace(&mut self.explicit, Explicit::None) {
-            Explicit::Stored(explicit) => Some(explicit.cumulative),
-            _ => None,
-        }
+        self.explicit = Explicit::None;
     }
 
     /// Returns the precision of the histogram.
@@ -153,24 +163,22 @@ impl HistogramSnapshot {
     /// The sum of a float histogram is rounded, and a negative sum is returned as zero; use
     /// [`HistogramSnapshot::sum_exported`] instead.
     pub fn sum(&self) -> u128 {
-        self.explicit
-            .stored()
-            .map_or_else(|| self.counts.sum(), |explicit| explicit.recorded_sum(self.unit))
+        match self.explicit {
+            Explicit::None | Explicit::Derived { sum_cell: [0], .. } => self.counts.sum(),
+            _ => recorded_sum(self.sum_exported(), self.unit),
+        }
     }
 
     /// Returns the sum in the exported unit, such as seconds for a histogram of nanoseconds.
     pub fn sum_exported(&self) -> f64 {
-        match self.explicit.stored() {
-            Some(explicit) => explicit.sum(),
-            None => self.sum() as f64 / self.unit.divisor() as f64,
-        }
+        self.float_sum().unwrap_or_else(|| self.counts.sum() as f64 / self.unit.divisor() as f64)
     }
 
     /// Returns the mean value, in the recorded unit.
     pub fn mean(&self) -> Option<f64> {
-        let sum = match self.explicit.stored() {
-            Some(explicit) => explicit.sum() * self.unit.divisor() as f64,
-            None => self.sum() as f64,
+        let sum = match self.float_sum() {
+            Some(sum) => sum * self.unit.divisor() as f64,
+            None => self.counts.sum() as f64,
         };
         (!self.is_empty()).then(|| sum / self.count() as f64)
     }
@@ -264,9 +272,9 @@ pub trait HistogramExt {
     /// A histogram of the metric `definition` that shares `counts`.
     fn from_counts(definition: &Definition, counts: SharedCounts) -> Self;
 
-    /// Like [`HistogramExt::from_counts`], for `counts` that hold all values of a series. If the
-    /// metric is a float histogram, its exact counts are derived from them when they are first read.
-    fn from_all_counts(definition: &Definition, counts: SharedCounts) -> Self;
+    /// A histogram of the metric `definition` that has the `totals` of a series. Only a float
+    /// histogram has cells.
+    fn from_totals(definition: &Definition, totals: FloatTotals<'_>) -> Self;
 
     /// Adds `pieces` of the HDR buckets, which were stored apart from them.
     fn add_pieces(&mut self, pieces: impl Iterator<Item = Piece>);
@@ -364,10 +372,16 @@ impl HistogramExt for HistogramSnapshot {
         histogram
     }
 
-    fn from_all_counts(definition: &Definition, counts: SharedCounts) -> Self {
+    fn from_totals(definition: &Definition, totals: FloatTotals<'_>) -> Self {
+        let empty = || Counts::new(definition.precision.shape()).into();
+        let counts = totals.counts.cloned().unwrap_or_else(empty);
         let mut histogram = Self::from_counts(definition, counts);
         if definition.kind == Kind::FloatHistogram {
-            histogram.explicit = Explicit::Derived(definition.bounds(), OnceLock::new());
+            let (bounds, unit) = (definition.bounds(), definition.unit);
+            histogram.explicit = match totals.omitted() {
+                0 => Explicit::derived(bounds, totals.rest()),
+                _ => Explicit::Stored(ExplicitBuckets::derive(bounds.into(), totals, unit)),
+            };
         }
         histogram
     }
@@ -463,7 +477,7 @@ impl HistogramExt for HistogramSnapshot {
 
     fn converted_for(&self, definition: &Definition) -> Option<HistogramSnapshot> {
         if definition.kind == Kind::FloatHistogram && self.can_widen_to(definition.unit) {
-            let explicit = Explicit::Derived(definition.bounds(), OnceLock::new());
+            let explicit = Explicit::derived(definition.bounds(), 0.0);
             return Some(HistogramSnapshot { explicit, ..self.clone() });
         }
         let mut converted = self.scaled_to(definition.unit, || splits_of(definition).first())?;
@@ -476,7 +490,8 @@ impl HistogramExt for HistogramSnapshot {
         if self.can_widen_to(later.unit)
             && let Some(later) = later.explicit()
         {
-            let explicit = ExplicitBuckets::derive(later.bounds.clone(), &self.counts, self.unit);
+            let explicit =
+                ExplicitBuckets::derive(later.bounds.clone(), self.totals_with(&[]), self.unit);
             return Some(HistogramSnapshot {
                 explicit: Explicit::Stored(explicit),
                 ..self.clone()

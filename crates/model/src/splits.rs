@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use tachometer_kernel::histogram::Splits;
 use tachometer_support::sync::ForkLock;
 
-/// Returns the splits of each slot of one series of the integer histogram `definition`. They are
+/// Returns the splits of each slot of one series of the histogram `definition`. They are
 /// stored once for each distinct list of bounds, unit and precision, and never freed.
 pub fn splits_of(definition: &Definition) -> &'static [Splits] {
     /// The address and the length of a list of bounds, which is `'static`.

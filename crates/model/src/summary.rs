@@ -8,6 +8,7 @@ mod window;
 
 use crate::definition::DefinitionExt as _;
 use crate::histogram::HistogramExt as _;
+use crate::histogram::float::FloatTotals;
 use crate::histogram::parts::bucket_range;
 use crate::layout::Labels;
 use crate::snapshot::bucket_delta::BucketDelta;
@@ -169,7 +170,7 @@ impl Part {
 /// What a series of a summary has in addition to the slots of a float histogram.
 #[derive(Debug)]
 pub struct SummarySeries {
-    /// The slot of the sum. That of the count follows it.
+    /// The slot of the first [cell](crate::histogram::float).
     slot: usize,
     hdr_slot: usize,
     settings: &'static SummarySettings,
@@ -235,8 +236,8 @@ impl SummarySeries {
     /// Returns the value of `part` in the last cut. `now` is on the engine's monotonic clock.
     pub fn read(&self, part: Part, cutter: &mut Cutter, now: Duration) -> f64 {
         let index = match part {
-            Part::Sum => return f64::from_bits(cutter.scalar(self.slot)),
-            Part::Count => return cutter.scalar(self.slot + 1) as f64,
+            Part::Sum => return self.totals(cutter).sum(UNIT),
+            Part::Count => return self.totals(cutter).count() as f64,
             Part::Quantile(index) => index as usize,
         };
         let recent = &mut *self.recent.lock();
@@ -245,6 +246,10 @@ impl SummarySeries {
         }
         let if_empty = if self.settings.is_like_exporter { 0.0 } else { f64::NAN };
         recent.quantiles.as_ref().map_or(if_empty, |quantiles| quantiles[index])
+    }
+
+    fn totals<'a>(&self, cutter: &'a Cutter) -> FloatTotals<'a> {
+        FloatTotals::in_cut(cutter, self.slot, self.hdr_slot, &[])
     }
 
     /// Moves the window to `now`, and adds the values since its last cut.
@@ -260,7 +265,7 @@ impl SummarySeries {
         // The last value of a step must also stay for the whole window, or scrapes that are a window
         // apart would miss it.
         let lifetime = window.saturating_add(step);
-        let count = cutter.scalar(self.slot + 1);
+        let count = self.totals(cutter).count();
         let has_new_values = std::mem::replace(&mut recent.count, count) != count;
         if has_new_values {
             self.add_hdr_values(recent, cutter);

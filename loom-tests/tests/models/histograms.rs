@@ -137,7 +137,9 @@ fn split_bucket(start: Start, cut: fn(&mut Process) -> tachometer_kernel::cut::C
     // The side counts of the split take 16 bytes.
     let settings = Settings { pool: ONE_BLOCK + 16, shared_pool: 2 * ONE_BLOCK, ..BUCKETS };
     let (mut process, []) = Process::new(settings, []);
-    let slot = process.slots.allocate_with_splits(1, &*SPLITS, 1).unwrap().slot;
+    let range = process.slots.allocate_with_splits(1, &*SPLITS, 1).unwrap();
+    process.slots.prepare_for(range);
+    let slot = range.slot;
     let series = Series { kind: Histogram, slot: slot as u32 };
     let mut thread = Thread::new(&mut process, start);
     thread.run(|| record(series, VALUES[0]));

@@ -47,11 +47,12 @@ impl LocalHistogram {
     /// Records a value.
     #[inline]
     pub fn observe(&self, v: f64) {
-        self.counts[self.shared.series().bounds().bucket(v)].update(|count| count + 1);
+        let bucket = self.shared.series().bounds().bucket(v);
+        self.counts[bucket].update(|count| count + 1);
         self.count.update(|count| count + 1);
         self.sum.update(|sum| sum + v);
         if let Ok(mut hdr_buckets) = self.hdr_buckets.try_borrow_mut() {
-            hdr_buckets.observe(self.shared.series(), v);
+            hdr_buckets.observe(self.shared.series(), bucket, v);
         }
     }
 
@@ -59,14 +60,14 @@ impl LocalHistogram {
 
     /// Discards the values since the last flush.
     pub fn clear(&self) {
+        // The counts must go on including the values of `hdr_buckets`.
+        let Ok(mut hdr_buckets) = self.hdr_buckets.try_borrow_mut() else { return };
+        hdr_buckets.clear();
         for count in &self.counts {
             count.set(0);
         }
         self.count.set(0);
         self.sum.set(0.0);
-        if let Ok(mut hdr_buckets) = self.hdr_buckets.try_borrow_mut() {
-            hdr_buckets.clear();
-        }
     }
 
     /// Moves the values to the shared histogram.

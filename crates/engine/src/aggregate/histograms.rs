@@ -6,8 +6,8 @@
 //! The columns start as a copy of the last complete snapshot. Most histograms have not changed
 //! since then, so their rows are reused without reading their buckets.
 
+use super::paired;
 use super::sources::{Source, Sources, ValueIndex};
-use super::{float_histogram, paired};
 use crate::logging::{Level, log_message};
 use crate::registry::omitted::Omitted;
 use crate::{Definition, HistogramSnapshot, Kind, Precision, Unit};
@@ -19,6 +19,7 @@ use tachometer_kernel::histogram::{Extremes, SharedCounts};
 use tachometer_kernel::prefetch;
 use tachometer_model::definition::{DefinitionExt as _, are_default_bounds, is_histogram};
 use tachometer_model::external::{StoreIndex, StoreReader, VersionedHistogram};
+use tachometer_model::histogram::float::{FloatTotals, cell_count};
 use tachometer_model::layout::{FamilyLayout, Layout, SeriesLayout, ValueSource};
 use tachometer_model::snapshot::bucket_delta::BucketDeltas;
 use tachometer_model::snapshot::columns::{Columns, HistogramRow, SpareRows};
@@ -105,37 +106,27 @@ pub(super) fn read(
         let Some(Source { family, source }) = source else { continue };
         let family = &sources.layout.families[*family as usize];
         let last_version = columns.versions[index];
+        let mut check = |hdr_slot, first_cell| {
+            let row = ChangedRow { index, hdr_slot, first_cell, family };
+            if row.version(cutter) != last_version {
+                cutter.prefetch_histogram(hdr_slot);
+                changed.push(row);
+            }
+        };
         match source {
             &ValueSource::Histogram(hdr_slot) => {
                 // Cells that are newer than the layout have no values in this cut.
-                let cells = (omitted.get(hdr_slot))
-                    .filter(|_| family.definition.kind == Kind::FloatHistogram)
-                    .map_or(Cells::None, |cells| Cells::Omitted(cells.0.slot));
-                let row = ChangedRow { index, hdr_slot, cells, family };
-                if row.version(cutter) != last_version {
-                    cutter.prefetch_histogram(hdr_slot);
-                    changed.push(row);
-                }
+                let is_widened = family.definition.kind == Kind::FloatHistogram;
+                let cells = omitted.get(hdr_slot).filter(|_| is_widened);
+                check(hdr_slot, cells.map(|cells| cells.0.slot));
             }
-            // A float histogram. Its cells (the sum and the bucket counts) have no version, so
-            // compare them with the row.
-            ValueSource::Buckets { slot, hdr_slot } => {
-                if let Some(upcoming) = columns.histograms.get(index + prefetch::BATCH) {
-                    prefetch::shared(upcoming);
-                }
+            &ValueSource::Buckets { slot, hdr_slot } => {
                 if let Some(Some(upcoming)) = sources.histograms.get(index + prefetch::BATCH)
                     && let ValueSource::Buckets { slot, .. } = upcoming.source
                 {
                     prefetch::slice(cells(cutter, family, slot));
                 }
-                let cells = cells(cutter, family, *slot);
-                if last_version == UNREAD
-                    || float_histogram::has_changed(cells, &columns.histograms[index])
-                {
-                    let hdr_slot = *hdr_slot as usize;
-                    cutter.prefetch_histogram(hdr_slot);
-                    changed.push(ChangedRow { index, hdr_slot, cells: Cells::All(*slot), family });
-                }
+                check(hdr_slot as usize, Some(slot));
             }
             // A histogram that records integers in one slot and durations in a second slot.
             ValueSource::Pair(slot) if paired::version(cutter, *slot) != last_version => {
@@ -158,10 +149,9 @@ pub(super) fn read(
     columns.spare_rows = SpareRows::default();
 }
 
-/// Returns the sum and the bucket counts of the float histogram that begins at `slot`.
+/// Returns the cells of the float histogram that begins at `slot`.
 fn cells<'a>(cutter: &'a Cutter, family: &FamilyLayout, slot: usize) -> &'a [u64] {
-    // One cell per bound, plus one for the sum and one for the bucket above the last bound.
-    cutter.scalars(slot..slot + family.bounds.len() + 2)
+    cutter.scalars(slot..slot + cell_count(family.definition.bounds()))
 }
 
 /// Returns the number of values that the HDR buckets of `histogram` omit.
@@ -169,37 +159,25 @@ fn omitted_count(histogram: &HistogramSnapshot) -> u64 {
     histogram.count().wrapping_sub(histogram.counts().count())
 }
 
-/// Which values of a series are counted in cells, with the slot of the first cell.
-#[derive(Clone, Copy, PartialEq)]
-enum Cells {
-    None,
-    /// Those that its HDR buckets [omit](crate::registry::omitted).
-    Omitted(usize),
-    All(usize),
-}
-
 /// A row that has new values.
 struct ChangedRow<'a> {
     index: usize,
     /// The slot of its HDR buckets.
     hdr_slot: usize,
-    cells: Cells,
+    /// The slot of its first [cell](tachometer_model::histogram::float), if it has any.
+    first_cell: Option<usize>,
     family: &'a FamilyLayout,
 }
 
 impl ChangedRow<'_> {
-    /// Returns the version of the row's values in the last cut.
+    fn cells<'a>(&self, cutter: &'a Cutter) -> &'a [u64] {
+        self.first_cell.map_or(&[], |slot| cells(cutter, self.family, slot))
+    }
+
+    /// Returns the version of the row's values in the last cut. Cells have no version of their own.
     fn version(&self, cutter: &Cutter) -> u64 {
-        let hdr_version = cutter.version(self.hdr_slot);
-        match self.cells {
-            Cells::None => hdr_version,
-            Cells::Omitted(first) => {
-                let (_, count) = float_histogram::sum_and_count(cells(cutter, self.family, first));
-                hdr_version.wrapping_add(count.rotate_left(32))
-            }
-            // A float histogram has no version of its own.
-            Cells::All(_) => cutter.cuts(),
-        }
+        let omitted = FloatTotals { counts: None, cells: self.cells(cutter) }.omitted();
+        cutter.version(self.hdr_slot).wrapping_add(omitted.rotate_left(32))
     }
 }
 
@@ -215,7 +193,7 @@ fn read_changed(
     for row in &*changed {
         prefetch::shared(&columns.histograms[row.index]);
         let Some(counts) = cutter.counts(row.hdr_slot) else { continue };
-        if increases.is_some() || row.cells != Cells::None {
+        if increases.is_some() {
             counts.prefetch();
         } else {
             counts.prefetch_reference_counts();
@@ -232,46 +210,35 @@ fn read_changed(
 
     for row in changed.drain(..) {
         let version = row.version(cutter);
-        let ChangedRow { index, hdr_slot, cells: row_cells, family } = row;
+        let ChangedRow { index, hdr_slot, first_cell, family } = row;
         let definition = &*family.definition;
         let last = &columns.histograms[index];
         let mut extremes = cutter.take_extremes(hdr_slot);
-        let counts = cutter.counts(hdr_slot);
-        let spare_rows = &mut columns.spare_rows;
-        let next = match row_cells {
-            Cells::All(first) => {
-                let cells = cells(cutter, family, first);
-                Some(float_histogram::histogram(definition, cells, counts, spare_rows))
-            }
-            Cells::Omitted(first) => {
-                let cells = cells(cutter, family, first);
-                Some(float_histogram::with_omitted(definition, cells, counts, spare_rows))
-            }
-            // Skip an HDR histogram whose counts are the ones that the row already has.
-            Cells::None => counts
-                .filter(|counts| !counts.is_clone_of(last.counts()))
-                .map(|counts| HistogramSnapshot::from_all_counts(definition, counts.clone())),
-        };
-        // The extremes come from the HDR buckets, so they are unknown if those omit a new value.
-        if row_cells != Cells::None
-            && next.as_ref().is_some_and(|next| omitted_count(next) != omitted_count(last))
-        {
-            extremes = Extremes::default();
-        }
+        let totals = FloatTotals { counts: cutter.counts(hdr_slot), cells: row.cells(cutter) };
+        // Skip an HDR histogram whose counts are the ones that the row already has.
+        let has_changed = first_cell.is_some()
+            || totals.counts.is_some_and(|counts| !counts.is_clone_of(last.counts()));
+        let next = has_changed.then(|| HistogramSnapshot::from_totals(definition, totals));
 
-        // NaN also counts above the last bound, but other bounds would not help.
-        let cells = next.as_ref().filter(|_| row_cells != Cells::None).and_then(|it| it.explicit());
-        if family.bounds.last().is_some_and(|last| extremes.max > *last)
-            || cells.is_some_and(|all| {
-                !all.sum().is_nan() && all.cumulative().last().is_some_and(|n| *n < all.count())
-            })
+        let mut is_beyond_bounds = family.bounds.last().is_some_and(|last| extremes.max > *last);
+        if totals.omitted() > 0
+            && let Some(next) = next.as_ref().filter(|it| omitted_count(it) != omitted_count(last))
         {
+            // The extremes come from the HDR buckets, so they are unknown if those omit a new value.
+            extremes = Extremes::default();
+            // NaN also counts above the last bound, but other bounds would not help.
+            is_beyond_bounds |= next.explicit().is_some_and(|all| {
+                !all.sum().is_nan() && all.cumulative().last().is_some_and(|n| *n < all.count())
+            });
+        }
+        if is_beyond_bounds {
             warn_if_beyond_default_bounds(definition);
         }
         if let (Some(increases), Some(next)) = (&mut increases, &next) {
             increases.push(index, next, last);
         }
-        let histogram = next.map_or_else(|| last.clone(), |next| spare_rows.histogram(next));
+        let histogram =
+            next.map_or_else(|| last.clone(), |next| columns.spare_rows.histogram(next));
         let time = exemplar_time(columns, index, now);
         let exemplars = cutter.exemplars(hdr_slot, time, |value| family.bucket_of(value));
         columns.set(index, HistogramRow { histogram, version, extremes, exemplars });

@@ -8,7 +8,6 @@ mod callbacks;
 pub(crate) mod core;
 pub(crate) mod engine;
 mod exit;
-pub(crate) mod float_histogram;
 pub(crate) mod handle;
 pub(crate) mod heartbeat;
 mod histograms;

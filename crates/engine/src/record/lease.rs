@@ -4,7 +4,8 @@
 //! threads for a snapshot. [`tachometer_kernel::lease`] explains why no update is lost.
 
 use super::current_trace::TraceIds;
-use super::float::cells::{ExactBuckets, Observation};
+use super::float::buckets::ExactBuckets;
+use super::float::observation::{Observation, TracedObservation};
 use super::target::Change;
 use crate::Buckets;
 use crate::registry::SlotGuard;
@@ -105,7 +106,7 @@ impl Lease {
 /// The state that a float histogram needs in addition to its [`Lease`].
 #[derive(Debug)]
 pub struct LeasedBuckets {
-    /// The slot of the HDR histogram that also records each value. Relaxed: this field is stored
+    /// The slot of the HDR buckets. Relaxed: this field is stored
     /// before the lease is renewed and loaded after the lease is claimed, so the lease orders it.
     hdr_slot: AtomicU32,
     buckets: &'static ExactBuckets,
@@ -159,7 +160,8 @@ impl LeasedBuckets {
     /// Like [`LeasedBuckets::record`], but also keeps `value` as an exemplar.
     pub fn record_traced(&self, lease: &Lease, value: f64, n: u64, ids: TraceIds) -> bool {
         self.apply_slowly(lease, &|access, place| {
-            self.buckets.traced_updates(place, value, n, ids).for_each(|it| access.apply(it));
+            TracedObservation(Observation::new(self.buckets, value, n), ids)
+                .apply_in(access, place);
         })
     }
 

@@ -13,8 +13,8 @@ pub(crate) mod prelude {
         gauge_methods, histogram_methods, int_gauge_methods, int_histogram_methods,
         summary_methods, timing_methods, unregister_method, up_down_methods,
     };
-    pub(crate) use crate::record::float::cells::Observation;
     pub(crate) use crate::record::float::counter::warn_invalid;
+    pub(crate) use crate::record::float::observation::Observation;
     pub(crate) use crate::record::guard::GaugeGuard;
     pub(crate) use crate::record::integer::{Integer, signed_count, whole_count, whole_value};
     pub(crate) use crate::record::sampled::SampledTimer;
@@ -463,7 +463,7 @@ macro_rules! exact_histogram_methods {
             self.target().observe_traced($to_f64(value), (trace_id, span_id));
         }
 
-        /// Returns the sum of all values; see [`Counter::value`](crate::Counter::value) for the
+        /// Returns the sum of all values; see [`Histogram::sum`](crate::Histogram::sum) for the
         /// cost.
         #[inline]
         pub fn sum($($by)? self) -> f64 {
@@ -488,7 +488,7 @@ macro_rules! float_histogram_methods {
         /// Records a duration in seconds. Timers record in the same way.
         #[inline]
         pub fn record_duration($($by)? self, duration: Duration) {
-            self.record($crate::record::float::cells::seconds_of(duration));
+            Record::record_duration(self.target(), duration, 1);
         }
 
         duration_methods!([$($by)?] $($timers)*);
@@ -528,7 +528,7 @@ macro_rules! summary_methods {
         /// Records a duration in seconds.
         #[inline]
         pub fn record_duration($($by)? self, duration: Duration) {
-            self.record($crate::record::float::cells::seconds_of(duration));
+            self.record($crate::record::float::observation::seconds_of(duration));
         }
 
         unregister_method!([$($by)?]);

@@ -1,7 +1,8 @@
 //! A series that a timer or a guard records in after all of its handles may have been dropped.
 
 use super::counter::add_slowly;
-use super::float::cells::{ExactBuckets, Observation};
+use super::float::buckets::ExactBuckets;
+use super::float::observation::Observation;
 use super::histogram::HistogramRef;
 use super::target::{Change, Record, Storage, update_at};
 use crate::registry::SlotGuard;

@@ -1,18 +1,18 @@
 //! Reading a series through its handle or a lookup, with or without an engine.
 
-use super::float::cells::accumulate;
+use super::float::buckets::ExactBuckets;
 use super::gauge;
 use super::target::Storage;
 use crate::limits::DEFAULT_CUT_TIMEOUT;
 use crate::registry::allocation::Place;
 use crate::registry::values_after_cut::Amendments;
 use crate::{Counter, Gauge, Unit};
-use std::ops::Range;
 use std::time::Duration;
 use tachometer_kernel::cut::{self, Buffers, Cut, Cutter};
 use tachometer_kernel::locks;
 use tachometer_kernel::slots::{DISCARD_SLOT, SINK};
 use tachometer_model::durations::DurationScale;
+use tachometer_model::histogram::float::FloatTotals;
 
 impl Amendments {
     /// Gives the snapshot the current value of `gauge`.
@@ -57,7 +57,7 @@ pub(crate) fn count(place: Place, storage: Storage) -> u64 {
     match storage {
         Storage::Scalar => 0,
         Storage::Hdr(scale) => count_and_sum(place.slot, scale).0,
-        Storage::Exact(exact) => cut::latest(bucket_slots(place, exact.bounds()), Buffers::All),
+        Storage::Exact(exact) => read_floats(place, exact, |totals| totals.count()),
     }
 }
 
@@ -67,7 +67,7 @@ pub(crate) fn sum(place: Place, storage: Storage) -> f64 {
     match storage {
         Storage::Scalar => 0.0,
         Storage::Hdr(scale) => count_and_sum(place.slot, scale).1,
-        Storage::Exact(_) => float_total(place.slot),
+        Storage::Exact(exact) => read_floats(place, exact, |totals| totals.sum(exact.unit)),
     }
 }
 
@@ -81,18 +81,21 @@ pub(crate) fn total_duration(place: Place, storage: Storage) -> Duration {
 #[inline]
 pub(crate) fn buckets(place: Place, storage: Storage) -> Vec<(f64, u64)> {
     let Storage::Exact(exact) = storage else { return Vec::new() };
-    let slots = bucket_slots(place, exact.bounds());
-    let mut counts: Vec<u64> =
-        with_cut(|cutter, _| slots.map(|slot| cutter.scalar(slot)).collect());
-    accumulate(&mut counts);
-    exact.bounds().iter().copied().chain([f64::INFINITY]).zip(counts).collect()
+    let (cumulative, count) = read_floats(place, exact, |totals| {
+        (totals.cumulative(exact.bounds(), exact.unit), totals.count())
+    });
+    exact.bounds().iter().copied().zip(cumulative).chain([(f64::INFINITY, count)]).collect()
 }
 
-/// Returns the slots of the buckets, including the `+Inf` bucket. They follow the sum's slot.
+/// Makes a cut, and returns what `read` finds in the float histogram at `place`.
 #[inline]
-fn bucket_slots(place: Place, bounds: &[f64]) -> Range<usize> {
-    let first = place.slot as usize + 1;
-    first..first + bounds.len() + 1
+fn read_floats<T>(
+    place: Place,
+    exact: &ExactBuckets,
+    read: impl FnOnce(FloatTotals<'_>) -> T,
+) -> T {
+    let (slot, hdr_slot) = (place.slot as usize, place.hdr_slot as usize);
+    with_cut(|cutter, _| read(FloatTotals::in_cut(cutter, slot, hdr_slot, exact.bounds())))
 }
 
 /// Returns the count of the HDR histogram in `slot`, and its sum in the declared unit.

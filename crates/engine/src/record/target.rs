@@ -4,7 +4,8 @@
 use super::advance::advance;
 use super::counter::add_slowly;
 use super::current_trace::TraceIds;
-use super::float::cells::{ExactBuckets, Observation, TracedObservation, seconds_of};
+use super::float::buckets::ExactBuckets;
+use super::float::observation::{Observation, TracedObservation, seconds_of};
 use super::gauge::change_slowly;
 use super::histogram::record_slowly;
 use super::owned::OwnedSeries;
@@ -26,7 +27,7 @@ pub(crate) enum Storage {
     Scalar,
     /// In HDR buckets.
     Hdr(DurationScale),
-    /// In buckets with exact bounds, and in HDR buckets.
+    /// In HDR buckets, and in cells for the floats that those omit.
     Exact(&'static ExactBuckets),
 }
 
@@ -147,7 +148,9 @@ pub(crate) trait Record: Sized {
     #[inline]
     fn observe_traced(self, value: f64, ids: TraceIds) {
         match self.storage() {
-            Storage::Exact(buckets) => self.update(TracedObservation { buckets, value, ids }),
+            Storage::Exact(buckets) => {
+                self.update(TracedObservation(Observation::new(buckets, value, 1), ids))
+            }
             _ => count_rejected(self, 1),
         }
     }

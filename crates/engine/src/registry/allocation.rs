@@ -1,12 +1,13 @@
 //! Allocates the slots of a series, which are its positions in each thread's storage.
 //!
-//! A float histogram counts each value twice: in the buckets of its declared bounds, and in
-//! fine-grained HDR buckets. The HDR buckets have a separate slot.
+//! A float histogram has its [cells](tachometer_model::histogram::float) in neighbouring slots, and
+//! its HDR buckets in a separate one.
 
 use tachometer_kernel::retire_with_keeper;
 use tachometer_kernel::slots::{AllocError, Class, SlotRange, Slots};
 use tachometer_model::definition::DefinitionExt as _;
 use tachometer_model::durations::DurationScale;
+use tachometer_model::histogram::float::cell_count;
 use tachometer_model::splits::splits_of;
 use tachometer_model::{Definition, Kind, Precision};
 
@@ -42,8 +43,7 @@ pub(super) fn class_of(definition: &Definition) -> Class {
 /// The number of neighbouring slots that one series of a metric takes.
 pub(super) fn width_of(definition: &Definition) -> usize {
     match definition.kind {
-        // The sum, a bucket for each bound, and the `+Inf` bucket.
-        Kind::FloatHistogram => definition.bounds().len() + 2,
+        Kind::FloatHistogram => cell_count(definition.bounds()),
         _ => DurationScale::of(definition).width(),
     }
 }
@@ -74,7 +74,8 @@ impl Allocation {
             if definition.kind == Kind::StateSet { 1 } else { series_count * width_of(definition) };
         let range = match class_of(definition) {
             Class::Histogram(figures) => {
-                slots.allocate_with_splits(figures, splits_of(definition), len)
+                let range = slots.allocate_with_splits(figures, splits_of(definition), len);
+                range.inspect(|range| slots.prepare_for(*range))
             }
             Class::Scalar if is_float(definition.kind) => slots.allocate_float(len),
             Class::Scalar => slots.allocate(Class::Scalar, len),
@@ -94,9 +95,10 @@ impl Allocation {
 }
 
 /// Allocates the slot for the HDR buckets of a float histogram. Returns [`NO_HDR_SLOT`] if no slot
-/// is available. The buckets of the histogram's declared bounds are then still exact.
+/// is available. The histogram's cells then count all of its values.
 pub(crate) fn allocate_hdr_slot(slots: &mut Slots, definition: &Definition) -> u32 {
-    let range = slots.allocate_unprepared(Class::Histogram(definition.precision.figures()), 1);
+    let range =
+        slots.allocate_with_splits(definition.precision.figures(), splits_of(definition), 1);
     range.map_or(NO_HDR_SLOT, |range| slot_to_u32(range.slot))
 }
 

@@ -33,9 +33,10 @@ impl SweepContext<'_> {
     /// Returns a number that changes when a counter or histogram is updated.
     pub fn count_of(&self, guard: &SlotGuard) -> u64 {
         let definition = guard.definition();
+        let in_hdr_slot = (self.read_total)(guard.hdr_slot() as usize, Kind::Histogram);
         (guard.slot()..guard.slot() + width_of(definition))
             .map(|slot| (self.read_total)(slot, definition.kind))
-            .fold(0, u64::wrapping_add)
+            .fold(in_hdr_slot, u64::wrapping_add)
     }
 }
 

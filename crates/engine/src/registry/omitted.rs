@@ -2,7 +2,7 @@
 //! adapter passes on.
 //!
 //! Few series ever have such a value, so the first one allocates their storage: the
-//! [cells](crate::record::float::cells) of a float histogram. From then on, snapshots have the metric
+//! [cells](tachometer_model::histogram::float) of a float histogram. From then on, snapshots have the metric
 //! as a float histogram with the same bounds, whose rows add the cells to the HDR buckets.
 
 use super::Registration;

@@ -35,11 +35,13 @@ use super::watch::DueWatches;
 use super::{
     CollectorHook, Registration, Registry, RegistryInner, SlotGuard, Tables, checked_labels,
 };
-use crate::Kind;
 use crate::logging::{Level, log_message};
+use crate::{Definition, Kind};
 use std::sync::{Arc, Weak};
 use tachometer_kernel::cut::Cutter;
 use tachometer_kernel::locks;
+use tachometer_model::definition::DefinitionExt as _;
+use tachometer_model::histogram::float::FloatTotals;
 use tachometer_model::layout::ValueSource;
 
 /// The items removed from a registry. Drop this after the registry's locks are released, because a
@@ -273,7 +275,6 @@ impl RegistryInner {
                     continue;
                 }
 
-                let width = width_of(&registration.definition);
                 for (index, labels) in registration.labels().enumerate() {
                     let Some(exported) = family.series.get(labels) else { continue };
                     if exported.belongs_to(registration) {
@@ -306,7 +307,8 @@ impl RegistryInner {
                         {
                             to.merge(from, cutter);
                         }
-                        merges.push((from.storage().clone(), to.storage().clone(), width));
+                        let definition = registration.definition.clone();
+                        merges.push((from.storage().clone(), to.storage().clone(), definition));
                     }
                 }
             }
@@ -318,8 +320,8 @@ impl RegistryInner {
                 }
             }
             drop(tables);
-            for (from, to, width) in merges {
-                merge_value(cutter, &from, &to, width);
+            for (from, to, definition) in merges {
+                merge_value(cutter, &from, &to, &definition);
             }
         }
     }
@@ -337,20 +339,26 @@ impl RegistryInner {
     }
 }
 
-/// Adds the value of the series `from` to the series `to`. Each has `width` neighbouring slots.
-fn merge_value(cutter: &mut Cutter, from: &ValueSource, to: &ValueSource, width: usize) {
+/// Adds the value of the series `from` to the series `to` of the metric `definition`.
+fn merge_value(cutter: &mut Cutter, from: &ValueSource, to: &ValueSource, definition: &Definition) {
     use ValueSource::{Buckets, External, Histogram, Integer, Scalar};
+    let width = width_of(definition);
     match (from, to) {
         (&Scalar(from), &Scalar(to)) | (&Integer { slot: from, .. }, &Integer { slot: to, .. }) => {
             cutter.merge_scalar(from, to);
+        }
+        (&Buckets { slot, hdr_slot }, &Buckets { slot: to, hdr_slot: NO_HDR_SLOT }) => {
+            let totals = FloatTotals::in_cut(cutter, slot, hdr_slot as usize, definition.bounds());
+            for (slot, amount) in (to..).zip(totals.to_cells(definition.bounds(), definition.unit))
+            {
+                cutter.add_to_scalar(slot, amount);
+            }
         }
         (&Buckets { slot: from, hdr_slot: from_hdr }, &Buckets { slot: to, hdr_slot: to_hdr }) => {
             for offset in 0..width {
                 cutter.merge_scalar(from + offset, to + offset);
             }
-            if to_hdr != NO_HDR_SLOT {
-                cutter.merge(from_hdr as usize, to_hdr as usize);
-            }
+            cutter.merge(from_hdr as usize, to_hdr as usize);
         }
         (&Histogram(from), &Histogram(to)) => {
             for offset in 0..width {

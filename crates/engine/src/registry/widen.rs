@@ -8,6 +8,7 @@ use std::sync::Arc;
 use tachometer_kernel::locks;
 use tachometer_model::definition::{DefinitionExt as _, widened};
 use tachometer_model::durations::DurationScale;
+use tachometer_model::histogram::float::cell_count;
 
 impl Registry {
     /// Returns the cells for the omitted values of the histogram series in `guard`. Returns `None`
@@ -20,8 +21,7 @@ impl Registry {
         if let Some(cells) = self.inner.lock().omitted.get(guard.slot()) {
             return Some(cells.clone());
         }
-        // The sum, a bucket for each bound, and the `+Inf` bucket.
-        let range = locks::setup().allocate_float(definition.bounds().len() + 2).ok()?;
+        let range = locks::setup().allocate_float(cell_count(definition.bounds())).ok()?;
         let cells = Arc::new(OmittedCells(range));
 
         let mut tables = self.inner.lock();

@@ -6,14 +6,14 @@
 //! A series is normally updated in the calling thread's private shard. An unsharded series is
 //! updated in storage that all threads share; see [`series`](super::series).
 
-use super::bucketing::Bucketing;
 use super::local_buckets::LocalHdrBuckets;
 use super::metric::MetricState;
 use super::series::{NO_SLOT, Series, UNSHARDED};
 use crate::record::current_trace::current_trace;
-use crate::record::float::cells::BucketCells;
+use crate::record::float::buckets::ExactBuckets;
+use crate::record::float::observation::Observation;
 use crate::record::gauge;
-use crate::registry::allocation::NO_HDR_SLOT;
+use crate::registry::allocation::{NO_HDR_SLOT, Place};
 use std::cell::Cell;
 use std::fmt;
 use std::iter::once;
@@ -23,7 +23,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use tachometer_kernel::record::{
     Access, GaugeChange, SparseAccess, Update, apply_shared, try_add, try_add_float,
-    try_change_gauge,
+    try_change_gauge, try_observe,
 };
 
 /// To detect that an unsharded series is updated often, one in this many of its updates is sampled.
@@ -218,8 +218,8 @@ pub struct HistogramHandle {
     /// Points to the `MetricState` that the series keeps alive. A second `Arc` would make all
     /// threads that look up series of one metric contend for its reference count.
     metric: NonNull<MetricState>,
-    /// Points to the metric's `Bucketing`, so that an observation need not wait for `metric`.
-    bucketing: NonNull<Bucketing>,
+    /// Points to the metric's buckets, so that an observation need not wait for `metric`.
+    buckets: NonNull<ExactBuckets>,
 }
 
 #[allow(unsafe_code)]
@@ -237,8 +237,8 @@ impl From<Arc<Series>> for HistogramHandle {
     #[inline(always)]
     fn from(series: Arc<Series>) -> HistogramHandle {
         let metric = NonNull::from(&*series.metric);
-        let bucketing = NonNull::from(&*series.metric.bucketing);
-        HistogramHandle { metric, bucketing, handle: series.into() }
+        let buckets = NonNull::from(&*series.metric.buckets);
+        HistogramHandle { metric, buckets, handle: series.into() }
     }
 }
 
@@ -267,36 +267,47 @@ impl HistogramHandle {
 
     #[inline(always)]
     #[allow(unsafe_code)]
-    fn bucketing(&self) -> &Bucketing {
-        // SAFETY: as above, and the metric's `bucketing` field is never replaced either.
-        unsafe { self.bucketing.as_ref() }
+    fn buckets(&self) -> &ExactBuckets {
+        // SAFETY: as above, and the metric's `buckets` field is never replaced either.
+        unsafe { self.buckets.as_ref() }
     }
 
     /// Adds a value.
     #[inline(always)]
     pub fn observe(&self, value: f64) {
         let hdr_slot = self.handle.hdr_slot.load(Ordering::Acquire);
-        if hdr_slot == NO_HDR_SLOT && self.metric().is_included.load(Ordering::Relaxed) {
-            return self.observe_without_hdr_route(value);
-        }
-        self.observe_with(hdr_slot, value);
-    }
-
-    #[inline(always)]
-    fn observe_with(&self, hdr_slot: u32, value: f64) {
-        let cells = self.cells(self.handle.cached_route(), hdr_slot);
-        if !cells.try_observe(&self.bucketing().bounds, value) {
-            self.observe_slowly(hdr_slot, value);
+        if hdr_slot != NO_HDR_SLOT {
+            if !Observation::new(self.buckets(), value, 1).try_record_whole(hdr_slot) {
+                self.observe_any(hdr_slot, value);
+            }
+        } else if self.metric().is_included.load(Ordering::Relaxed) {
+            self.observe_without_hdr_route(value);
+        } else {
+            // Without an engine, nothing would read HDR buckets.
+            let cell = self.buckets().cell_of(value);
+            if !try_observe(self.handle.cached_route(), cell, value) {
+                self.observe_in_cell_slowly(cell, value);
+            }
         }
     }
 
     #[inline(never)]
-    fn observe_slowly(&self, hdr_slot: u32, value: f64) {
-        let bounds = &self.bucketing().bounds;
+    fn observe_in_cell_slowly(&self, cell: u16, value: f64) {
+        let count = |slot| Update::Add { slot: slot + u32::from(cell), n: 1 };
         if let Some((access, slot)) = self.handle.enter_sparsely() {
-            self.cells(slot, hdr_slot).observe_sparsely(&access, bounds, value);
+            access.prefetch(slot + u32::from(cell));
+            access.apply(Update::AddFloat { slot, value });
+            access.apply(count(slot));
         } else {
-            self.handle.apply(move |slot| self.cells(slot, hdr_slot).updates(bounds, value, 1));
+            self.handle.apply(|slot| [Update::AddFloat { slot, value }, count(slot)].into_iter());
+        }
+    }
+
+    #[inline(never)]
+    fn observe_any(&self, hdr_slot: u32, value: f64) {
+        let observation = Observation::new(self.buckets(), value, 1);
+        if !observation.try_apply_any(Place { slot: self.handle.cached_route(), hdr_slot }) {
+            self.handle.apply(|slot| observation.updates(Place { slot, hdr_slot }, None));
         }
     }
 
@@ -307,22 +318,24 @@ impl HistogramHandle {
     #[inline(never)]
     fn observe_without_hdr_route(&self, value: f64) {
         let hdr_slot = self.handle.series.hdr_slot.load(Ordering::Acquire);
+        let observation = Observation::new(self.buckets(), value, 1);
         if hdr_slot != NO_HDR_SLOT {
             // Relaxed: the load above has acquired the store.
             if self.handle.series.hdr_route.load(Ordering::Relaxed) == hdr_slot {
                 self.handle.hdr_slot.store(hdr_slot, Ordering::Release);
-            } else if let Some(ids) = current_trace() {
-                let bounds = &self.bucketing().bounds;
-                let updates =
-                    |slot| self.cells(slot, hdr_slot).traced_updates(bounds, value, 1, ids);
-                return self.handle.apply(updates);
+            } else if let ids @ Some(_) = current_trace() {
+                return self
+                    .handle
+                    .apply(|slot| observation.updates(Place { slot, hdr_slot }, ids));
             }
         }
-        self.observe_with(hdr_slot, value);
+        if !observation.try_record_whole(hdr_slot) {
+            self.observe_any(hdr_slot, value);
+        }
     }
 
     /// Adds values that were counted elsewhere, as one update. `counts` has one entry for each
-    /// bucket. `hdr_buckets` must have buffered the values that `counts` describes.
+    /// bucket. `hdr_buckets` must have buffered only values that `counts` describes.
     pub fn add_buckets(
         &self,
         sum: f64,
@@ -330,20 +343,16 @@ impl HistogramHandle {
         hdr_buckets: &LocalHdrBuckets,
     ) {
         let hdr_slot = self.handle.series.hdr_slot.load(Ordering::Acquire);
+        let rest = sum - hdr_buckets.sum() / self.buckets().scale;
         self.handle.apply(|slot| {
-            // The first slot holds the sum, and the buckets follow it.
-            let slots = slot + 1..slot + self.metric().value_type.slot_count() as u32;
-            let non_empty = slots.zip(counts.clone()).filter(|(_, n)| *n != 0);
-            let buckets = non_empty.map(|(slot, n)| Update::Add { slot, n });
-            let sum = Update::AddFloat { slot, value: sum };
-            once(sum).chain(buckets).chain(hdr_buckets.updates(hdr_slot))
+            let cells = slot + 1..slot + self.metric().value_type.slot_count() as u32;
+            let omitted =
+                counts.clone().enumerate().map(|(bucket, n)| n - hdr_buckets.count(bucket));
+            let non_empty = cells.zip(omitted).filter(|(_, n)| *n != 0);
+            let omitted = non_empty.map(|(slot, n)| Update::Add { slot, n });
+            let rest = Update::AddFloat { slot, value: rest };
+            once(rest).chain(omitted).chain(hdr_buckets.updates(hdr_slot))
         });
-    }
-
-    /// Returns the storage that an update writes to, given the series' first slot or its route.
-    #[inline(always)]
-    fn cells(&self, slot: u32, hdr_slot: u32) -> BucketCells {
-        BucketCells { slot, hdr_slot, scale: self.bucketing().scale }
     }
 }
 

@@ -10,6 +10,7 @@
 
 use super::metric::{Metric, Type};
 use super::series::{HDR_PRECISION, Series};
+use super::totals::{Totals, next_creation_number};
 use crate::external::{CollectedFamily, CollectedValue, Publisher};
 use crate::limits::MAX_HELP_BYTES;
 use crate::record::current_trace::has_trace_source;
@@ -83,8 +84,16 @@ impl Inclusion {
 
         metric.state().is_included.store(true, Ordering::Relaxed);
         let mut inclusions = metric.state().lock_inclusions();
-        for series in metric.series() {
-            state.add(&series, series.has_total());
+        let all_series = metric.series();
+        // Reading HDR buckets takes a cut, so make one for all series.
+        let has_hdr_buckets = all_series.iter().any(|series| series.hdr_slot().is_some());
+        let totals = has_hdr_buckets.then(|| Totals::of(&all_series));
+        for series in &all_series {
+            let has_total = match &totals {
+                Some(totals) => totals.histogram(series).count > 0,
+                None => series.has_total(),
+            };
+            state.add(series, has_total);
         }
         inclusions.list.push(state.clone());
         drop(inclusions);
@@ -140,6 +149,7 @@ impl InclusionState {
             let is_histogram = matches!(series.value_type(), Type::Histogram(_));
             if is_histogram && series.hdr_slot.load(Ordering::Relaxed) == NO_HDR_SLOT {
                 let hdr_slot = allocate_hdr_slot(slots, &self.definition);
+                series.hdr_creation_number.store(next_creation_number(), Ordering::Relaxed);
                 // Release: pairs with the acquire loads through which an update reads the slot.
                 if !has_trace_source() {
                     series.hdr_route.store(hdr_slot, Ordering::Release);

@@ -1,10 +1,11 @@
 //! The buffer in which a `LocalHistogram` of the `prometheus` API keeps its unflushed values.
 //!
-//! A histogram has both buckets with explicit bounds and fine-grained HDR buckets. This buffer
-//! holds only the HDR buckets.
+//! The buffer has the values that the shared histogram will count in its HDR buckets.
 
 use super::series::{HDR_PRECISION, Series};
+use crate::registry::allocation::NO_HDR_SLOT;
 use std::collections::HashMap;
+use std::sync::atomic::Ordering;
 use tachometer_kernel::record::Update;
 use tachometer_model::definition::shape_of;
 
@@ -15,8 +16,11 @@ use tachometer_model::definition::shape_of;
 /// the histogram.
 #[derive(Debug, Default)]
 pub struct LocalHdrBuckets {
-    /// Keyed by power-of-two range and by index within that range.
+    /// Keyed by the exported bucket and the ordinal of the HDR bucket, so that the values of one
+    /// entry are on the same side of each bound.
     buckets: HashMap<(usize, usize), Bucket, foldhash::fast::FixedState>,
+    /// The number of values in each exported bucket. Missing trailing counts are zero.
+    counts: Vec<u64>,
 }
 
 #[derive(Debug)]
@@ -27,16 +31,23 @@ struct Bucket {
 }
 
 impl LocalHdrBuckets {
-    /// Buffers a value that was observed for `series`.
+    /// Buffers a value that was observed for `series`, and is in its exported bucket `index`.
     #[inline]
-    pub fn observe(&mut self, series: &Series, value: f64) {
-        if let Some(value) = series.bucket_cells(series.slot).to_hdr_value(value) {
-            self.add(value);
+    pub fn observe(&mut self, series: &Series, index: usize, value: f64) {
+        // Relaxed: the flush loads the slot again.
+        if series.hdr_slot.load(Ordering::Relaxed) != NO_HDR_SLOT
+            && let Some(rounded) = series.metric.buckets.round(value)
+        {
+            self.add(index, rounded.whole);
         }
     }
 
-    fn add(&mut self, value: u64) {
-        let bucket = self.buckets.entry(shape_of(HDR_PRECISION).locate(value));
+    fn add(&mut self, index: usize, value: u64) {
+        if index >= self.counts.len() {
+            self.counts.resize(index + 1, 0);
+        }
+        self.counts[index] += 1;
+        let bucket = self.buckets.entry((index, shape_of(HDR_PRECISION).ordinal(value)));
         let bucket = bucket.or_insert(Bucket { min: value, max: value, count: 0 });
         bucket.min = bucket.min.min(value);
         bucket.max = bucket.max.max(value);
@@ -46,14 +57,29 @@ impl LocalHdrBuckets {
     /// Discards all values.
     pub fn clear(&mut self) {
         self.buckets.clear();
+        self.counts.clear();
     }
 
-    /// Returns updates that add the buffered counts to the HDR histogram in `slot`. For each
-    /// bucket, the smallest observed value is recorded once, and the largest is recorded for the
-    /// rest of the count. This keeps the histogram's minimum and maximum exact.
-    pub(super) fn updates(&self, slot: u32) -> impl Iterator<Item = Update> {
+    /// Returns the number of values in the exported bucket `index`.
+    pub(super) fn count(&self, index: usize) -> u64 {
+        self.counts.get(index).copied().unwrap_or(0)
+    }
+
+    /// Returns the values that stand for the buffered ones, with their weights. For each bucket,
+    /// the smallest observed value counts once, and the largest for the rest of the count. This
+    /// keeps the histogram's minimum and maximum exact.
+    fn values(&self) -> impl Iterator<Item = (u64, u64)> {
         let to_values = |bucket: &Bucket| [(bucket.min, 1), (bucket.max, bucket.count - 1)];
-        let values = self.buckets.values().flat_map(to_values);
-        values.filter(|(_, n)| *n > 0).map(move |(value, n)| Update::Record { slot, value, n })
+        self.buckets.values().flat_map(to_values).filter(|(_, n)| *n > 0)
+    }
+
+    /// Returns what the [updates](Self::updates) add to the sum of the HDR buckets.
+    pub(super) fn sum(&self) -> f64 {
+        self.values().map(|(value, n)| u128::from(value) * u128::from(n)).sum::<u128>() as f64
+    }
+
+    /// Returns updates that add the buffered counts to the HDR buckets in `slot`.
+    pub(super) fn updates(&self, slot: u32) -> impl Iterator<Item = Update> {
+        self.values().map(move |(value, n)| Update::Record { slot, value, n })
     }
 }

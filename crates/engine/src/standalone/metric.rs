@@ -1,9 +1,10 @@
 //! A standalone metric, with one series or with a map of them.
 
-use super::bucketing::Bucketing;
+use super::bucketing::shared_buckets;
 use super::inclusion::InclusionState;
 use super::series::Series;
 use crate::Labels as _;
+use crate::record::float::buckets::ExactBuckets;
 use crate::record::label_values::with_packed;
 use crate::registry::dynamic::key::{Packed, are_short, hash_of, is_key, is_short_key};
 use crate::registry::standalone::EndReason;
@@ -14,6 +15,7 @@ use tachometer_kernel::locks;
 use tachometer_kernel::record::{Access, FastAccess, InUpdate};
 use tachometer_kernel::sync::reentrancy::{BusyMutexGuard, lock};
 use tachometer_kernel::table::Table;
+use tachometer_model::histogram::float::cell_count;
 
 /// The type of value that the series of a metric store.
 #[derive(Clone, Debug, PartialEq)]
@@ -57,8 +59,7 @@ impl Type {
     /// The number of storage slots of one series. Each slot holds one 64-bit word.
     pub(super) fn slot_count(&self) -> usize {
         match self {
-            // One slot for each bound, one for the `+Inf` bucket, and one for the sum.
-            Type::Histogram(bounds) => bounds.len() + 2,
+            Type::Histogram(bounds) => cell_count(bounds),
             _ => 1,
         }
     }
@@ -66,7 +67,7 @@ impl Type {
 
 /// The state that all series of one metric share.
 pub(super) struct MetricState {
-    pub(super) bucketing: Arc<Bucketing>,
+    pub(super) buckets: Arc<ExactBuckets>,
     /// Whether a registry has ever included one of the series, which may then have HDR buckets.
     /// Relaxed: it is only a hint for handles to reload their series' HDR slot.
     pub(super) is_included: AtomicBool,
@@ -83,9 +84,9 @@ crate::debug! { MetricState { value_type } }
 impl MetricState {
     fn new(value_type: Type, attachment: Box<dyn Any + Send + Sync>) -> Arc<MetricState> {
         let bounds = if let Type::Histogram(bounds) = &value_type { &bounds[..] } else { &[] };
-        let bucketing = Bucketing::shared(bounds);
+        let buckets = shared_buckets(bounds);
         let (is_included, inclusions) = Default::default();
-        Arc::new(MetricState { value_type, bucketing, is_included, attachment, inclusions })
+        Arc::new(MetricState { value_type, buckets, is_included, attachment, inclusions })
     }
 
     /// Locks the list of inclusions.

@@ -15,7 +15,6 @@ use crate::Precision;
 use crate::limits::{DEFAULT_CUT_TIMEOUT, MAX_SCALARS};
 use crate::logging::{Level, log_message};
 use crate::record::float::bounds::Bounds;
-use crate::record::float::cells::{BucketCells, accumulate};
 use crate::record::gauge;
 use crate::registry::allocation::{NO_HDR_SLOT, retire_hdr_slot};
 use crate::registry::borrowed_slots::StandaloneSeries;
@@ -24,7 +23,7 @@ use crate::registry::resume::count_discontinuity;
 use std::any::Any;
 use std::fmt;
 use std::ops::Range;
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use tachometer_kernel::cut::{Buffers, Cutter, latest};
 use tachometer_kernel::record::keep_across_forks;
@@ -33,6 +32,7 @@ use tachometer_kernel::sync::forking::{ResetInChild, reset_in_children};
 use tachometer_kernel::sync::reentrancy::{BusyMutexGuard, lock};
 use tachometer_kernel::table::Hashed;
 use tachometer_kernel::{locks, retire, shard_count};
+use tachometer_model::histogram::float::FloatTotals;
 use tachometer_model::layout::ValueSource;
 
 /// A series whose slot is below this number uses shards from the start. These slots take at most
@@ -50,7 +50,7 @@ const MOST_HOT_UPDATES: u32 = 512;
 pub(super) const UNSHARDED: u32 = 2 * MAX_SCALARS as u32;
 /// The slot number of a series without slots. The fast paths reject it too.
 pub(super) const NO_SLOT: u32 = MAX_SCALARS as u32;
-/// The precision of the HDR buckets that a histogram has in addition to its bounds.
+/// The precision of the HDR buckets of a histogram.
 pub(super) const HDR_PRECISION: Precision = Precision::Two;
 
 /// One series of a [`Metric`](super::Metric). Callers must use only the methods that apply to its
@@ -83,6 +83,8 @@ pub struct Series {
     pub(super) is_removed: AtomicBool,
     /// See [`next_creation_number`].
     pub(super) creation_number: u64,
+    /// The same for `hdr_slot`. Relaxed: it is stored before that.
+    pub(super) hdr_creation_number: AtomicU64,
     /// The values of a series for which no slots were available.
     locked_values: Option<Arc<LockedValues>>,
 }
@@ -115,18 +117,6 @@ pub struct HistogramValue {
     pub count: u64,
     /// The sum of all values.
     pub sum: f64,
-}
-
-impl HistogramValue {
-    /// Creates a value from the slots of a series: first the sum, then the count of each bucket.
-    pub(super) fn new(mut words: impl Iterator<Item = u64>) -> HistogramValue {
-        let sum = f64::from_bits(words.next().unwrap_or(0));
-        let mut cumulative: Vec<u64> = words.collect();
-        let count = accumulate(&mut cumulative);
-        // Drop the `+Inf` bucket, whose cumulative count is `count`.
-        cumulative.pop();
-        HistogramValue { cumulative, count, sum }
-    }
 }
 
 impl Hashed for Series {
@@ -186,6 +176,7 @@ impl Series {
             hdr_slot: AtomicU32::new(NO_HDR_SLOT),
             hdr_route: AtomicU32::new(NO_HDR_SLOT),
             creation_number: next_creation_number(),
+            hdr_creation_number: AtomicU64::new(0),
             hash,
             key: shared_key(hash, values),
             metric: metric.clone(),
@@ -212,7 +203,7 @@ impl Series {
     /// Returns the bounds of a histogram. Other types have none.
     #[inline]
     pub fn bounds(&self) -> &Bounds {
-        &self.metric.bucketing.bounds
+        &self.metric.buckets.bounds
     }
 
     /// Returns the type of its metric.
@@ -237,13 +228,18 @@ impl Series {
         self.locked_values.as_deref().map(|values| lock(&values.0))
     }
 
-    #[inline(always)]
-    pub(super) fn bucket_cells(&self, slot: u32) -> BucketCells {
-        BucketCells {
-            slot,
-            hdr_slot: self.hdr_slot.load(Ordering::Acquire),
-            scale: self.metric.bucketing.scale,
-        }
+    /// Returns the slot of a histogram's HDR buckets, if it has any.
+    #[inline]
+    pub(super) fn hdr_slot(&self) -> Option<usize> {
+        let slot = self.hdr_slot.load(Ordering::Acquire);
+        (slot != NO_HDR_SLOT).then_some(slot as usize)
+    }
+
+    /// Returns the contents of this histogram, given its `totals`.
+    pub(super) fn value_of(&self, totals: FloatTotals<'_>) -> HistogramValue {
+        let (bounds, unit) = (self.metric.buckets.bounds(), self.metric.buckets.unit);
+        let cumulative = totals.cumulative(bounds, unit);
+        HistogramValue { cumulative, count: totals.count(), sum: totals.sum(unit) }
     }
 
     /// Counts `n` updates of an unsharded series in `epoch`, and moves it to the shards once it
@@ -265,8 +261,7 @@ impl Series {
         self.route.store(self.slot, Ordering::Relaxed);
     }
 
-    /// Returns the bits of a gauge, of a counter, or of the sum of a histogram, including every
-    /// update that happens before the call.
+    /// Returns the bits of a gauge or a counter, including every update that happens before the call.
     #[inline]
     pub fn bits(&self) -> u64 {
         match self.lock_values() {
@@ -277,12 +272,17 @@ impl Series {
     }
 
     /// Returns the number of values of a histogram, including every update that happens before the
-    /// call.
+    /// call. This makes a cut if the histogram has HDR buckets.
     pub fn count(&self) -> u64 {
-        match self.lock_values() {
-            Some(words) => words[1..].iter().fold(0, |count, n| count.wrapping_add(*n)),
-            None => self.latest(self.slots().start + 1..self.slots().end),
+        if self.hdr_slot().is_some() || self.locked_values.is_some() {
+            return self.histogram().count;
         }
+        self.latest(self.slots().start + 1..self.slots().end)
+    }
+
+    /// Like [`Series::count`], for the sum of the values.
+    pub fn sum(&self) -> f64 {
+        if self.hdr_slot().is_some() { self.histogram().sum } else { f64::from_bits(self.bits()) }
     }
 
     /// Whether this is a counter or histogram that is not zero.
@@ -298,26 +298,26 @@ impl Series {
         latest(slots, if self.route() & UNSHARDED == 0 { Buffers::All } else { Buffers::Shared })
     }
 
-    /// Returns the contents of a histogram. This makes a cut if the histogram was updated since the
-    /// last cut.
+    /// Returns the contents of a histogram. This makes a cut if the histogram may have been updated
+    /// since the last cut.
     pub fn histogram(&self) -> HistogramValue {
-        if let Some(words) = self.lock_values() {
-            return HistogramValue::new(words.iter().copied());
+        if let Some(cells) = self.lock_values() {
+            return self.value_of(FloatTotals { counts: None, cells: &cells });
         }
         let mut cutter = locks::cutter();
+        let is_complete = self.cut_if_pending(&mut cutter);
         // If the cut is incomplete, add the pending updates of each slot, although the slots may
         // then be inconsistent with each other.
-        if self.cut_if_pending(&mut cutter) {
-            HistogramValue::new(self.slots().map(|slot| cutter.scalar(slot)))
-        } else {
-            HistogramValue::new(self.slots().map(|slot| cutter.latest(slot)))
-        }
+        let read = |slot| if is_complete { cutter.scalar(slot) } else { cutter.latest(slot) };
+        let cells = Vec::from_iter(self.slots().map(read));
+        let counts = self.hdr_slot().and_then(|slot| cutter.counts(slot));
+        self.value_of(FloatTotals { counts, cells: &cells })
     }
 
-    /// Makes a cut if updates are pending. Returns whether the totals now include all finished
-    /// updates.
+    /// Makes a cut if updates may be pending, which only cells can rule out. Returns whether the
+    /// totals now include all finished updates.
     fn cut_if_pending(&self, cutter: &mut Cutter) -> bool {
-        !self.slots().any(|slot| cutter.is_pending(slot))
+        self.hdr_slot().is_none() && !self.slots().any(|slot| cutter.is_pending(slot))
             || locks::cut(cutter, DEFAULT_CUT_TIMEOUT).is_complete()
     }
 
@@ -341,10 +341,7 @@ impl Series {
 
     /// Whether each HDR bucket has at least as many values as the same bucket of `old`.
     fn has_hdr_counts_at_least(&self, old: &Series, cutter: &Cutter) -> bool {
-        let counts = |series: &Series| match series.hdr_slot.load(Ordering::Acquire) {
-            NO_HDR_SLOT => None,
-            slot => cutter.counts(slot as usize).map(|counts| counts.to_counts()),
-        };
+        let counts = |series: &Series| Some(cutter.counts(series.hdr_slot()?)?.to_counts());
         counts(old).is_none_or(|old| counts(self).is_some_and(|new| new.since(&old).is_some()))
     }
 }

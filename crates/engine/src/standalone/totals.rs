@@ -1,7 +1,7 @@
 //! Reads the values of standalone series without an engine.
 //!
 //! The values come from a cut, which adds a consistent set of updates from all threads to the
-//! totals of the process. The totals have one word for each storage slot.
+//! totals of the process. The totals have a word or the HDR buckets for each storage slot.
 
 use super::metric::Type;
 use super::series::{HistogramValue, Series};
@@ -9,6 +9,9 @@ use crate::record::read::with_cut;
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use tachometer_kernel::cut::Cutter;
+use tachometer_kernel::histogram::SharedCounts;
+use tachometer_model::histogram::float::FloatTotals;
 
 /// Up to this many counters are read one by one instead of through a cut, which would interrupt
 /// other threads.
@@ -18,8 +21,8 @@ const MAX_DIRECT_READS: usize = 256;
 /// therefore before any cut that contains an update of it.
 static CREATED_SERIES: AtomicU64 = AtomicU64::new(0);
 
-/// Counts a series whose slots were just allocated, and returns the number of series that were
-/// created before it.
+/// Counts a series whose slots or HDR buckets were just allocated, and returns the number of series
+/// that were counted before it.
 pub(super) fn next_creation_number() -> u64 {
     CREATED_SERIES.fetch_add(1, Ordering::Relaxed)
 }
@@ -28,11 +31,14 @@ pub(super) fn next_creation_number() -> u64 {
 ///
 /// A series that was created after the cut reads as zero, so read only the series that were listed
 /// before it, or those of [`Totals::series_at_cut`].
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Totals {
     /// The slot whose total is `words[0]`.
     first_slot: usize,
     words: Vec<u64>,
+    /// The HDR slot whose buckets are `counts[0]`.
+    first_hdr_slot: usize,
+    counts: Vec<Option<SharedCounts>>,
     /// The number of series that were created before the copy. A later series must not be read from
     /// the copy, because it may have reused the slots of an earlier series.
     created_series: u64,
@@ -43,7 +49,7 @@ pub struct Totals {
 impl Totals {
     /// Makes a cut, and keeps the values of all series.
     pub fn of_all() -> Totals {
-        Totals::of_slots(0..usize::MAX)
+        with_cut(|cutter, _| Totals::copy(cutter, 0..usize::MAX, 0..usize::MAX))
     }
 
     /// Prepares to read `series`, which must belong to one metric. The values that are read may not
@@ -57,22 +63,25 @@ impl Totals {
             other => !other.is_gauge() && series.len() > MAX_DIRECT_READS,
         });
         if !needs_cut {
-            let words = Vec::new();
-            return Totals { first_slot: 0, words, created_series: 0, reads_directly: true };
+            return Totals { reads_directly: true, ..Totals::default() };
         }
-        let slots = || series.iter().map(|series| series.slots()).filter(|range| !range.is_empty());
-        let first = slots().map(|range| range.start).min();
-        let end = slots().map(|range| range.end).max();
-        Totals::of_slots(first.unwrap_or(0)..end.unwrap_or(0))
+        let slots = span(series.iter().map(|series| series.slots()));
+        with_cut(|cutter, _| {
+            // A series can get its HDR buckets until the cut.
+            let hdr_slots = series.iter().filter_map(|series| series.hdr_slot());
+            Totals::copy(cutter, slots, span(hdr_slots.map(|slot| slot..slot + 1)))
+        })
     }
 
-    fn of_slots(slots: Range<usize>) -> Totals {
-        with_cut(|cutter, _| Totals {
+    fn copy(cutter: &Cutter, slots: Range<usize>, hdr_slots: Range<usize>) -> Totals {
+        Totals {
             first_slot: slots.start,
             words: cutter.scalars(slots).to_vec(),
+            first_hdr_slot: hdr_slots.start,
+            counts: cutter.counts_in(hdr_slots),
             created_series: CREATED_SERIES.load(Ordering::Relaxed),
             reads_directly: false,
-        })
+        }
     }
 
     /// Returns the series that one metric had at the cut, given its series from just before and
@@ -91,7 +100,9 @@ impl Totals {
         }
         later.retain(|series| {
             // A series without slots is not part of the cut, and is read directly.
-            series.slots().is_empty() || series.slots().any(|slot| self.word(series, slot) != 0)
+            series.slots().is_empty()
+                || series.slots().any(|slot| self.word(series, slot) != 0)
+                || self.counts(series).is_some()
         });
         later.extend(earlier);
         // The sort is stable, so the later of two series with the same labels comes first.
@@ -115,6 +126,13 @@ impl Totals {
         self.words.get(slot.wrapping_sub(self.first_slot)).copied().unwrap_or(0)
     }
 
+    /// Returns the HDR buckets of `series`, if they have values.
+    fn counts(&self, series: &Series) -> Option<&SharedCounts> {
+        let counts = self.counts.get(series.hdr_slot()?.wrapping_sub(self.first_hdr_slot))?;
+        let is_in_copy = series.hdr_creation_number.load(Ordering::Relaxed) < self.created_series;
+        counts.as_ref().filter(|_| is_in_copy)
+    }
+
     /// Returns the value of a counter or a gauge.
     pub fn number(&self, series: &Series) -> f64 {
         let bits =
@@ -127,6 +145,16 @@ impl Totals {
         if series.slots().is_empty() {
             return series.histogram();
         }
-        HistogramValue::new(series.slots().map(|slot| self.word(series, slot)))
+        let first = (series.slot as usize).wrapping_sub(self.first_slot);
+        let is_in_copy = series.creation_number < self.created_series;
+        let words = self.words.get(first..).filter(|_| is_in_copy).unwrap_or_default();
+        let cells = &words[..words.len().min(series.slots().len())];
+        series.value_of(FloatTotals { counts: self.counts(series), cells })
     }
+}
+
+/// Returns the smallest range that includes all `ranges`.
+fn span(ranges: impl Iterator<Item = Range<usize>>) -> Range<usize> {
+    let non_empty = ranges.filter(|range| !range.is_empty());
+    non_empty.reduce(|a, b| a.start.min(b.start)..a.end.max(b.end)).unwrap_or_default()
 }

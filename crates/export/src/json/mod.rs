@@ -10,7 +10,9 @@ use super::template::Template;
 use super::{Encoder, KIND_NAMES, Sink, name_of, number};
 use std::io::{self, Write as _};
 use tachometer_engine::columns::hdr_v2::HdrV2;
-use tachometer_engine::columns::{FamilyLayout, HistogramExt as _, SnapshotExt as _, is_histogram};
+use tachometer_engine::columns::{
+    FamilyLayout, HistogramExt as _, Piece, SnapshotExt as _, is_histogram,
+};
 use tachometer_engine::{Buckets, HistogramSnapshot, Kind, Snapshot, Unit};
 
 /// Encodes snapshots as lossless JSON. Requires the `json` feature.
@@ -235,7 +237,7 @@ fn write_float(out: &mut Vec<u8>, value: f64) {
 /// each bound (its *explicit* buckets).
 fn write_histogram(out: &mut Vec<u8>, histogram: &HistogramSnapshot, hdr: &mut HdrV2) {
     let Some(buckets) = histogram.explicit() else {
-        return write_hdr_histogram(out, histogram, hdr);
+        return write_hdr_histogram(out, histogram, histogram.counts().pieces(), hdr);
     };
     out.extend_from_slice(b"{\"count\":");
     write_integer(out, buckets.count());
@@ -244,11 +246,17 @@ fn write_histogram(out: &mut Vec<u8>, histogram: &HistogramSnapshot, hdr: &mut H
     out.extend_from_slice(b",\"cumulative\":[");
     comma_separated(out, buckets.cumulative(), |out, count| write_integer(out, *count));
     out.extend_from_slice(b"],\"detail\":");
-    write_hdr_histogram(out, &histogram.hdr_only(), hdr);
+    // The counts above are exact, so a reader needs no pieces.
+    write_hdr_histogram(out, &histogram.hdr_only(), &[], hdr);
     out.push(b'}');
 }
 
-fn write_hdr_histogram(out: &mut Vec<u8>, histogram: &HistogramSnapshot, hdr: &mut HdrV2) {
+fn write_hdr_histogram(
+    out: &mut Vec<u8>,
+    histogram: &HistogramSnapshot,
+    pieces: &[Piece],
+    hdr: &mut HdrV2,
+) {
     let write_optional = |out: &mut Vec<u8>, value: Option<u64>| match value {
         Some(value) => write_integer(out, value),
         None => out.extend_from_slice(b"null"),
@@ -267,7 +275,6 @@ fn write_hdr_histogram(out: &mut Vec<u8>, histogram: &HistogramSnapshot, hdr: &m
         number::write_decimal(out, sum, 1);
         out.push(b'"');
     });
-    let pieces = histogram.counts().pieces();
     if !pieces.is_empty() {
         out.extend_from_slice(b"],\"above\":[");
         comma_separated(out, pieces, |out, piece| {

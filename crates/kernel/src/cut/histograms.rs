@@ -220,6 +220,11 @@ impl Histograms {
         }
     }
 
+    /// The number of slots up to the last one that has ever had values.
+    pub(super) fn slot_count(&self) -> usize {
+        self.by_slot.len()
+    }
+
     pub(super) fn counts(&self, slot: usize) -> Option<&SharedCounts> {
         self.by_slot.get(slot)?.counts.as_ref()
     }

@@ -211,9 +211,9 @@ impl Scalars {
         self.values.get(slots.start..slots.end.min(self.values.len())).unwrap_or_default()
     }
 
-    /// Adds the total of one counter or float cell to that of another of the same type.
-    pub(super) fn merge(&mut self, from: usize, to: usize) {
-        self.set_drained_total(to, add(to, drained_total(to), self.value(from)));
+    /// Adds the bits `amount` to the total of a counter or float cell.
+    pub(super) fn add_to_total(&mut self, slot: usize, amount: u64) {
+        self.set_drained_total(slot, add(slot, drained_total(slot), amount));
     }
 
     /// Replaces the [drained total](drained_total) of a counter or float cell.

@@ -4,6 +4,7 @@ use super::cutter::Cutter;
 use super::exemplars::Exemplar;
 use super::scalars::drained_total;
 use crate::histogram::{Extremes, SharedCounts};
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -40,6 +41,13 @@ impl Cutter {
     /// Returns the cumulative counts of a histogram, or `None` if they have not been allocated.
     pub fn counts(&self, slot: usize) -> Option<&SharedCounts> {
         self.histograms.counts(slot)
+    }
+
+    /// Returns the [counts](Cutter::counts) in `slots`. Trailing slots that have never been updated
+    /// may be omitted.
+    pub fn counts_in(&self, slots: Range<usize>) -> Vec<Option<SharedCounts>> {
+        let end = slots.end.min(self.histograms.slot_count());
+        (slots.start..end).map(|slot| self.counts(slot).cloned()).collect()
     }
 
     /// [Prefetches](crate::prefetch) what the methods for one histogram read first.

@@ -76,7 +76,7 @@ pub fn try_add_float(slot: u32, value: f64) -> bool {
     true
 }
 
-/// Records `value` in a float histogram. As one update, this adds `value` to the sum in `slot` and
+/// Records `value` in the cells of a float histogram. As one update, this adds `value` to the sum in `slot` and
 /// increments the bucket's counter in `slot + offset`.
 #[inline(always)]
 pub fn try_observe(slot: u32, offset: u16, value: f64) -> bool {
@@ -86,35 +86,6 @@ pub fn try_observe(slot: u32, offset: u16, value: f64) -> bool {
     scalars::add(buffer, counter, 1);
     scalars::add_float(buffer, slot as usize, value);
     leave(buffer, 0);
-    true
-}
-
-/// Like [`try_observe`], but the same update also records `rounded`, the value as an integer, in
-/// the HDR histogram at `hdr_slot`.
-#[inline(always)]
-pub fn try_observe_with_hdr(
-    slot: u32,
-    offset: u16,
-    value: f64,
-    hdr_slot: u32,
-    rounded: u64,
-) -> bool {
-    let Some((buffer, hdr_slot)) = enter::<HISTOGRAM_GATE>(hdr_slot) else { return false };
-    let counter = u64::from(slot) + u64::from(offset);
-    if !buffer.gate_admits::<SCALAR_GATE>(counter) {
-        leave(buffer, 0);
-        return false;
-    }
-    scalars::add_float(buffer, slot as usize, value);
-    let is_recorded = try_record_fast(buffer, hdr_slot, rounded, 1);
-    // The counter comes last. Its address takes longest to compute, and a CPU may hold back each
-    // later load until it knows that address.
-    scalars::add(buffer, counter as usize, 1);
-    if is_recorded {
-        leave(buffer, 0);
-    } else {
-        record_slow(hdr_slot, rounded, 1, 0);
-    }
     true
 }
 
@@ -187,6 +158,13 @@ fn write(update: Update) {
     }
 }
 
+/// Like [`write`], for an addition to a float cell. The caller need not build an [`Update`].
+#[cold]
+#[inline(never)]
+fn write_float(slot: u32, value: f64) {
+    write(Update::AddFloat { slot, value });
+}
+
 /// Records each of `values` once. Each chunk of [`BATCH_VALUES`] values is one update.
 pub fn record_all(slot: u32, values: &[u64]) {
     for values in values.chunks(BATCH_VALUES) {
@@ -251,30 +229,19 @@ impl FastAccess {
         write(update);
     }
 
-    /// Like [`try_observe_with_hdr`], `n` times. `hdr` has the slot of the HDR histogram and the
-    /// value to record there.
+    /// Whether the counter in `slot` and all lower ones can be updated.
     #[inline(always)]
-    pub fn try_observe(
-        &self,
-        slot: u32,
-        offset: u16,
-        value: f64,
-        n: u64,
-        hdr: Option<(u32, u64)>,
-    ) -> bool {
-        // Only the counter is checked against the gate, because it has the higher of the two slots.
-        let counter = u64::from(slot) + u64::from(offset);
-        if !self.buffer.gate_admits::<SCALAR_GATE>(counter) {
-            return false;
+    pub fn admits_scalar(&self, slot: u32) -> bool {
+        self.buffer.gate_admits::<SCALAR_GATE>(slot.into())
+    }
+
+    /// Adds to a float cell, as a further write of this update.
+    #[inline(always)]
+    pub fn add_float(&self, slot: u32, value: f64) {
+        // A cut may have closed the gate since the first write, but it waits for this update.
+        if !self.try_apply(Update::AddFloat { slot, value }) {
+            write_float(slot, value);
         }
-        if let Some((slot, value)) = hdr
-            && !self.try_apply(Update::Record { slot, value, n })
-        {
-            return false;
-        }
-        scalars::add(self.buffer, counter as usize, n);
-        scalars::add_float(self.buffer, slot as usize, value * n as f64);
-        true
     }
 
     /// Makes an update. Returns `false` without an effect if the thread must use an [`Access`].

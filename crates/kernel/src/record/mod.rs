@@ -20,7 +20,7 @@ pub(crate) use access::read_staged;
 pub use access::{Access, apply, gauge};
 pub use fast::{
     FastAccess, record_all, try_add, try_add_float, try_add_leased, try_change_gauge, try_observe,
-    try_observe_with_hdr, try_record, try_record_leased,
+    try_record, try_record_leased,
 };
 pub use fork::keep_across_forks;
 pub use group::Group;

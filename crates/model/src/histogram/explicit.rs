@@ -1,10 +1,11 @@
-//! Exact counts at explicit bounds, which a float histogram has in addition to its HDR buckets.
+//! Exact counts at explicit bounds, which a snapshot has for a float histogram.
 
+use super::float::FloatTotals;
 use crate::definition::to_recorded_unit;
 use crate::{Precision, Unit};
 use std::borrow::Cow;
 use std::sync::{Arc, OnceLock};
-use tachometer_kernel::histogram::{Counts, SharedCounts, Splits};
+use tachometer_kernel::histogram::Counts;
 
 /// Where a histogram's explicit buckets come from.
 #[derive(Clone, Debug)]
@@ -12,12 +13,22 @@ pub(super) enum Explicit {
     /// It is not a float histogram.
     None,
     Stored(ExplicitBuckets),
-    /// From its HDR buckets, which are exact at these bounds. Most snapshots are never exported, so
-    /// the counts are computed when they are first read.
-    Derived(&'static [f64], OnceLock<Box<ExplicitBuckets>>),
+    /// From its HDR buckets, which hold all values and are exact at `bounds`. Most snapshots are
+    /// never exported, so the counts are computed when they are first read.
+    Derived {
+        bounds: &'static [f64],
+        /// The first of the series' [cells](super::float).
+        sum_cell: [u64; 1],
+        cached: OnceLock<Box<ExplicitBuckets>>,
+    },
 }
 
 impl Explicit {
+    /// `rest` is the part of the sum that the HDR buckets lack.
+    pub(super) fn derived(bounds: &'static [f64], rest: f64) -> Explicit {
+        Explicit::Derived { bounds, sum_cell: [rest.to_bits()], cached: OnceLock::new() }
+    }
+
     #[inline]
     pub(super) fn stored(&self) -> Option<&ExplicitBuckets> {
         if let Explicit::Stored(explicit) = self { Some(explicit) } else { None }
@@ -59,19 +70,10 @@ impl ExplicitBuckets {
         ExplicitBuckets { bounds, cumulative, count, sum }
     }
 
-    /// Computes the buckets from `counts` of `unit`, whose splits are those of `bounds`.
-    pub(super) fn derive(bounds: Cow<'static, [f64]>, counts: &SharedCounts, unit: Unit) -> Self {
-        let recorded: Cow<'_, [u64]> = match counts.parts().0.splits().map(Splits::bounds) {
-            Some(recorded) if recorded.len() == bounds.len() => recorded.into(),
-            // The counts are empty, or come from elsewhere.
-            _ => bounds.iter().map(|bound| to_recorded_unit(*bound, unit)).collect(),
-        };
-        let at_bounds = counts.cumulative(&recorded).zip(bounds.iter());
-        // A negative bound is recorded as zero, but does not include that value.
-        let cumulative = at_bounds.map(|(count, bound)| if *bound < 0.0 { 0 } else { count });
-        let cumulative = cumulative.collect();
-        let sum = counts.sum() as f64 / unit.divisor() as f64;
-        ExplicitBuckets::new(bounds, cumulative, counts.count(), sum)
+    /// Computes the buckets from `totals`, whose HDR buckets have `unit`.
+    pub(super) fn derive(bounds: Cow<'static, [f64]>, totals: FloatTotals<'_>, unit: Unit) -> Self {
+        let cumulative = totals.cumulative(&bounds, unit).into();
+        ExplicitBuckets::new(bounds, cumulative, totals.count(), totals.sum(unit))
     }
 
     /// Returns the inclusive upper bounds in ascending order, without `+Inf`.
@@ -139,11 +141,6 @@ impl ExplicitBuckets {
         all.filter(|(_, _, count)| *count > 0)
     }
 
-    /// The sum in `unit`, rounded. It is zero if the sum is negative or NaN.
-    pub(super) fn recorded_sum(&self, unit: Unit) -> u128 {
-        (self.sum * unit.divisor() as f64).round() as u128
-    }
-
     /// The upper bound and the count of each non-empty bucket. For the `+Inf` bucket, the first
     /// value above the last bound is used instead.
     pub(super) fn values_at_upper_bounds(&self, unit: Unit) -> impl Iterator<Item = (u64, u64)> {
@@ -155,7 +152,7 @@ impl ExplicitBuckets {
     /// and the sum stay exact.
     pub(super) fn to_counts(&self, precision: Precision, unit: Unit) -> Counts {
         let mut counts = Counts::new(precision.shape());
-        let mut remaining_sum = self.recorded_sum(unit);
+        let mut remaining_sum = recorded_sum(self.sum, unit);
         for (value, count) in self.values_at_upper_bounds(unit) {
             // The last bucket gets whatever is left of the sum, which keeps the total exact.
             let is_last = counts.count().saturating_add(count) >= self.count;
@@ -205,6 +202,11 @@ impl ExplicitBuckets {
             sum: if count == 0 { 0.0 } else { self.sum - earlier.sum },
         })
     }
+}
+
+/// Converts `sum` from the exported unit to `unit`. The result is zero if `sum` is negative or NaN.
+pub(super) fn recorded_sum(sum: f64, unit: Unit) -> u128 {
+    (sum * unit.divisor() as f64).round() as u128
 }
 
 #[cfg(test)]

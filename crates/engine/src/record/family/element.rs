@@ -1,6 +1,6 @@
 //! The types of handle that a family can contain.
 
-use crate::record::float::cells::ExactBuckets;
+use crate::record::float::buckets::ExactBuckets;
 use crate::record::float::series::{FloatHandle, FloatSeries};
 use crate::record::handle::RawHandle;
 use crate::registry::SlotGuard;

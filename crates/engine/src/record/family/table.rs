@@ -3,7 +3,7 @@
 
 use super::element::FoundSeries;
 use crate::Kind;
-use crate::record::float::cells::ExactBuckets;
+use crate::record::float::buckets::ExactBuckets;
 use crate::record::owned::OwnedSeries;
 use crate::record::target::{Change, Storage};
 use crate::registry::allocation::is_float;

@@ -16,7 +16,7 @@ const EXPONENT_SHIFT: u32 = 52;
 /// are its *key*, and a table indexed by key holds the candidate bounds for that value. Keys use
 /// as few bits as possible while still giving each bound its own key. The table then takes few
 /// cache lines, and a lookup has no unpredictable branch.
-// The fields that a lookup reads come last, next to the fields that follow in a `Bucketing`.
+// The fields that a lookup reads come last, next to the fields that follow in `ExactBuckets`.
 #[derive(Debug)]
 #[repr(C)]
 pub struct Bounds {
@@ -87,15 +87,8 @@ impl Bounds {
     /// there is no such bound or `value` is NaN.
     #[inline(always)]
     pub fn bucket(&self, value: f64) -> usize {
-        self.bucket_near(value, value)
-    }
-
-    /// Like [`Bounds::bucket`], but reads the table at `estimate`, which must not exceed `value`.
-    /// The CPU can then read it while it is still computing `value`.
-    #[inline(always)]
-    pub(super) fn bucket_near(&self, estimate: f64, value: f64) -> usize {
         let last = self.entries.len() as i64 - 1;
-        let index = (key(estimate, self.shift) - self.first_key).max(0).min(last);
+        let index = (key(value, self.shift) - self.first_key).max(0).min(last);
         let Entry { start, candidates: [first, second] } = self.entries[index as usize];
         if value <= second {
             start + 1 - usize::from(value <= first)

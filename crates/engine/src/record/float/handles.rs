@@ -49,7 +49,7 @@ macro_rules! float_handle {
 /// It is consistent with the other metrics in a snapshot, and its updates join the thread's open
 /// [group](crate::group).
 ///
-/// The histogram also counts its values in fine-grained HDR buckets. Snapshots and queries
+/// The histogram counts its values in fine-grained HDR buckets, as a [`Histogram`](crate::Histogram) does. Snapshots and queries
 /// therefore report [quantiles](crate::HistogramSnapshot::quantile_exported) with a relative error of at most 1 %, and the minimum and maximum to
 /// nine decimal places. The HDR buckets [cannot hold](crate::HistogramSnapshot) some values, such
 /// as negative numbers. A snapshot gives no quantile that depends on such values, and PromQL

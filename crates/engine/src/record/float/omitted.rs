@@ -1,13 +1,13 @@
 //! Records the values that the HDR buckets of a histogram [omit](crate::registry::omitted).
 
-use super::cells::{ExactBuckets, Observation};
+use super::buckets::ExactBuckets;
+use super::observation::Observation;
 use crate::Registry;
 use crate::record::target::update_at;
 use crate::registry::SlotGuard;
 use crate::registry::allocation::Place;
 use crate::registry::omitted::OmittedCells;
 use std::sync::Arc;
-use tachometer_kernel::record::{Access, Update};
 
 /// Counts the values of a [`Histogram`](crate::Histogram) series that are not a `u64` of its unit.
 #[derive(Clone, Debug)]
@@ -32,12 +32,7 @@ impl OmittedValues {
     /// If a whole number is close enough to stand for the value, the HDR buckets get that, and the
     /// cells only the difference. The quantiles then stay precise, and the sum exact.
     pub fn record(&self, value: f64, n: u64) {
-        let (slot, hdr_slot) = (self.cells.0.slot as u32, self.hdr_slot);
-        let Some((whole, rest)) = self.buckets.split(Place { slot, hdr_slot }, value) else {
-            return update_at(Place::of(slot), Observation::new(self.buckets, value, n));
-        };
-        let access = Access::enter();
-        access.apply(Update::Record { slot: hdr_slot, value: whole, n });
-        access.apply(Update::AddFloat { slot, value: rest * n as f64 });
+        let place = Place { slot: self.cells.0.slot as u32, hdr_slot: self.hdr_slot };
+        update_at(place, Observation::new(self.buckets, value, n));
     }
 }

@@ -1,6 +1,6 @@
 //! The series behind the handle of a float histogram, and the registration of a `static` one.
 
-use super::cells::ExactBuckets;
+use super::buckets::ExactBuckets;
 use crate::record::builder::register_slot;
 use crate::record::late::Late;
 use crate::record::target::{Change, IfMissing, Record, Storage, Target, update_at};

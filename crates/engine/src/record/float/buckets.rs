@@ -1,0 +1,196 @@
+//! Decides where a float histogram counts a value: in its HDR buckets as a whole number, or else in
+//! its [cells](tachometer_model::histogram::float).
+
+use super::bounds::Bounds;
+use crate::{Definition, Unit};
+use std::collections::BTreeMap;
+use tachometer_kernel::sync::fork_lock::ForkLock;
+use tachometer_model::definition::{DefinitionExt as _, to_recorded_unit};
+
+/// Rounding may change a value by this fraction. HDR buckets are 0.8 % wide, so the total error of a
+/// quantile is at most 1 %.
+const MAX_ROUNDING: f64 = 1.0 / 512.0;
+/// A value that is within this fraction of a whole number counts as that number in the sum. The
+/// difference comes from the conversion of a duration to a float, and is what two additions of
+/// floats may lose.
+const NEGLIGIBLE: f64 = 2.0 * f64::EPSILON;
+
+/// What all series of a float histogram have in common.
+// An observation reads the last fields of `bounds` and the next two, which share a cache line.
+#[derive(Debug)]
+#[repr(C, align(64))]
+pub(crate) struct ExactBuckets {
+    pub(crate) bounds: Bounds,
+    /// The factor that converts a value to `unit`, such as 10⁹.
+    pub(crate) scale: f64,
+    /// The lowest whole number of each bucket, and then `u64::MAX`.
+    starts: Box<[u64]>,
+    /// The unit of the HDR buckets.
+    pub(crate) unit: Unit,
+}
+
+/// The whole number with which HDR buckets count a value.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) struct Rounded {
+    pub(crate) whole: u64,
+    /// Whether the sum needs nothing but `whole`.
+    pub(crate) is_exact: bool,
+}
+
+impl ExactBuckets {
+    /// Creates the buckets with the ascending `bounds`, for HDR buckets of `unit`.
+    pub(crate) fn new(bounds: &[f64], unit: Unit) -> ExactBuckets {
+        let start_above = |&bound: &f64| match bound {
+            ..0.0 => 0,
+            _ => to_recorded_unit(bound, unit).saturating_add(1),
+        };
+        let starts = [0].into_iter().chain(bounds.iter().map(start_above)).chain([u64::MAX]);
+        let scale = unit.divisor() as f64;
+        ExactBuckets { bounds: Bounds::new(bounds), scale, starts: starts.collect(), unit }
+    }
+
+    /// Returns the buckets of a float histogram. They are stored once for each distinct list of
+    /// bounds and unit, and never freed.
+    pub(crate) fn of(definition: &Definition) -> &'static ExactBuckets {
+        // Keyed by the address and the length of the bounds, which are `'static`, and by the scale.
+        static ALL: ForkLock<BTreeMap<(usize, usize, u64), &'static ExactBuckets>> =
+            ForkLock::new(BTreeMap::new());
+        let (bounds, unit) = (definition.bounds(), definition.unit);
+        let key = (bounds.as_ptr().addr(), bounds.len(), unit.divisor());
+        ALL.lock().entry(key).or_insert_with(|| Box::leak(Box::new(Self::new(bounds, unit))))
+    }
+
+    /// Returns the upper bounds, without `+Inf`.
+    #[inline]
+    pub(crate) fn bounds(&self) -> &[f64] {
+        self.bounds.as_slice()
+    }
+
+    /// Returns the distance from the first cell to the one that counts `value`.
+    #[inline(always)]
+    pub(crate) fn cell_of(&self, value: f64) -> u16 {
+        // The cast is lossless, because a histogram with too many buckets for a `u16` is never given
+        // slots.
+        (self.bounds.bucket(value) + 1) as u16
+    }
+
+    /// Returns the nearest whole number of `unit` that is in the bucket of `value`. Returns `None` if
+    /// there is none within [`MAX_ROUNDING`].
+    #[inline(always)]
+    pub(crate) fn round(&self, value: f64) -> Option<Rounded> {
+        let exact = value * self.scale;
+        let mut whole = round(exact)?;
+        let bucket = self.bounds.bucket(value);
+        let &[start, end] = self.starts.get(bucket..)?.first_chunk()?;
+        if !(start..end).contains(&whole) {
+            whole = round_into(exact, whole, start, end)?;
+        }
+        // A signed integer is quicker to convert.
+        Some(Rounded { whole, is_exact: (exact - whole as i64 as f64).abs() <= exact * NEGLIGIBLE })
+    }
+}
+
+/// Rounds `exact` to the nearest whole number below 2⁶³, unless that is more than [`MAX_ROUNDING`]
+/// away.
+#[inline(always)]
+fn round(exact: f64) -> Option<u64> {
+    // Rounding changes a value by at most 0.5, so values of at least 2⁸ are always accurate enough.
+    // They are rounded in integers, because each float constant would be another cache line to load.
+    let bits = exact.to_bits();
+    // The sign bit makes the exponent of a negative value too large.
+    let exponent = (bits >> 52).wrapping_sub(1023);
+    if !(8..63).contains(&exponent) {
+        return round_small(exact);
+    }
+    let doubled = (bits << 11 | 1 << 63) >> (62 - exponent);
+    Some(doubled.div_ceil(2))
+}
+
+/// Like [`round`], for a value that is not between 2⁸ and 2⁶³.
+#[cold]
+#[inline(never)]
+fn round_small(exact: f64) -> Option<u64> {
+    Some((exact + 0.5) as u64).filter(|&whole| exact < 256.0 && is_close(whole, exact))
+}
+
+/// Moves `nearest` into `start..end`, if the result is still close to `exact`.
+#[cold]
+#[inline(never)]
+fn round_into(exact: f64, nearest: u64, start: u64, end: u64) -> Option<u64> {
+    (start < end).then(|| nearest.clamp(start, end - 1)).filter(|&whole| is_close(whole, exact))
+}
+
+fn is_close(whole: u64, exact: f64) -> bool {
+    (whole as f64 - exact).abs() <= exact * MAX_ROUNDING
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+
+    fn whole(buckets: &ExactBuckets, value: f64) -> Option<u64> {
+        buckets.round(value).map(|rounded| rounded.whole)
+    }
+
+    #[test]
+    fn the_hdr_histogram_takes_only_values_that_it_can_represent() {
+        let buckets = ExactBuckets::new(&[], Unit::Billionths);
+        let converted = [0.0, -0.0, 37e-9, 0.49, 9e9].map(|value| whole(&buckets, value).unwrap());
+        assert_eq!(converted, [0, 0, 37, 490_000_000, 9_000_000_000_000_000_000]);
+        // These values are negative, too small to round accurately, too large, or not finite.
+        for value in [-1e-12, -3.0, 1e-12, 1.5e-9, 1e10, f64::INFINITY, f64::NAN] {
+            assert_eq!(whole(&buckets, value), None, "{value}");
+        }
+    }
+
+    #[test]
+    fn values_of_every_magnitude_are_rounded_to_the_nearest_whole_number() {
+        let buckets = ExactBuckets::new(&[], Unit::None);
+        for power in (0..66).map(|exponent| 2_f64.powi(exponent)) {
+            for base in [power, power + 0.5, power * 1.37, power * 1.5] {
+                for value in [base.next_down(), base, base.next_up()] {
+                    let nearest = value.round();
+                    let fits = (nearest - value).abs() <= value / 512.0 && value < 2_f64.powi(63);
+                    assert_eq!(whole(&buckets, value), fits.then_some(nearest as u64), "{value}");
+                    assert_eq!(whole(&buckets, -value), None, "-{value}");
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn only_a_fraction_of_the_unit_is_left_for_the_sum() {
+        let buckets = ExactBuckets::new(&[], Unit::Nanoseconds);
+        for nanos in (0..100_000_u64).map(|n| n * n * n) {
+            let duration = std::time::Duration::from_nanos(nanos);
+            for seconds in [duration.as_secs_f64(), nanos as f64 * 1e-9] {
+                assert_eq!(buckets.round(seconds), Some(Rounded { whole: nanos, is_exact: true }));
+            }
+        }
+        assert_eq!(buckets.round(1.0 / 3.0), Some(Rounded { whole: 333_333_333, is_exact: false }));
+    }
+
+    proptest! {
+        #[test]
+        fn a_whole_number_is_on_the_same_side_of_each_bound_as_its_value(
+            base in prop_oneof![-1.0..1.0, (-30.0..35.0).prop_map(f64::exp2), Just(0.0)],
+            steps in prop::collection::vec(prop_oneof![Just(0.0), 0.0..3e-9, 0.0..1.0], 1..6),
+            unit in prop_oneof![Just(Unit::None), Just(Unit::Billionths)],
+        ) {
+            let mut bounds: Vec<f64> = vec![base];
+            for step in steps {
+                bounds.push((bounds[bounds.len() - 1] + step).next_up());
+            }
+            let buckets = ExactBuckets::new(&bounds, unit);
+            let near = |&it: &f64| [it - 4e-10, it.next_down(), it, it.next_up(), it + 4e-10];
+            for value in bounds.iter().flat_map(near) {
+                let Some(whole) = whole(&buckets, value) else { continue };
+                for &bound in &bounds {
+                    let is_counted = bound >= 0.0 && whole <= to_recorded_unit(bound, unit);
+                    prop_assert_eq!(is_counted, value <= bound, "{} at {}", value, bound);
+                }
+            }
+        }
+    }
+}

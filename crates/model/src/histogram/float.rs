@@ -1,0 +1,96 @@
+//! Reads the storage of one series of a float histogram.
+//!
+//! Each value is counted in one of two places. The HDR buckets count it as a whole number of their
+//! unit, if one is close to it and on the same side of each bound. The series' *cells* count the
+//! values that the HDR buckets omit. The first cell holds an `f64`: the part of the sum that the HDR
+//! buckets lack. A counter for each bucket follows, including the `+Inf` bucket.
+
+use crate::Unit;
+use crate::definition::to_recorded_unit;
+use std::borrow::Cow;
+use tachometer_kernel::cut::Cutter;
+use tachometer_kernel::histogram::{SharedCounts, Splits};
+
+/// The totals of one series of a float histogram.
+#[derive(Clone, Copy, Debug)]
+pub struct FloatTotals<'a> {
+    /// The HDR buckets, whose splits are those of the histogram's bounds.
+    pub counts: Option<&'a SharedCounts>,
+    /// The cells. Missing trailing cells are zero.
+    pub cells: &'a [u64],
+}
+
+/// Returns the number of cells of a series with `bounds`.
+#[inline]
+pub fn cell_count(bounds: &[f64]) -> usize {
+    bounds.len() + 2
+}
+
+impl<'a> FloatTotals<'a> {
+    /// Returns the totals in the last cut of the series whose cells begin at `slot`.
+    #[inline]
+    pub fn in_cut(cutter: &'a Cutter, slot: usize, hdr_slot: usize, bounds: &[f64]) -> Self {
+        let cells = cutter.scalars(slot..slot + cell_count(bounds));
+        FloatTotals { counts: cutter.counts(hdr_slot), cells }
+    }
+
+    /// Returns the number of values that the HDR buckets omit.
+    #[inline]
+    pub fn omitted(self) -> u64 {
+        self.cells.iter().skip(1).fold(0, |total, count| total.wrapping_add(*count))
+    }
+
+    /// Returns the part of the sum that the HDR buckets lack.
+    #[inline]
+    pub(super) fn rest(self) -> f64 {
+        self.cells.first().map_or(0.0, |bits| f64::from_bits(*bits))
+    }
+
+    /// Returns the number of values.
+    #[inline]
+    pub fn count(self) -> u64 {
+        self.omitted().saturating_add(self.counts.map_or(0, SharedCounts::count))
+    }
+
+    /// Returns the sum of the values in the exported unit. `unit` is that of the HDR buckets.
+    pub fn sum(self, unit: Unit) -> f64 {
+        let (sum, divisor) = (self.counts.map_or(0, SharedCounts::sum), unit.divisor());
+        if sum < 1 << f64::MANTISSA_DIGITS {
+            return sum as u64 as f64 / divisor as f64 + self.rest();
+        }
+        // Converting so large a sum would round it, and a sum of integers could get a fraction.
+        let (whole, fraction) = (sum / u128::from(divisor), sum % u128::from(divisor));
+        whole as f64 + (fraction as f64 / divisor as f64 + self.rest())
+    }
+
+    /// Returns the number of values up to each of `bounds`. `unit` is that of the HDR buckets.
+    pub fn cumulative(self, bounds: &[f64], unit: Unit) -> Vec<u64> {
+        let mut cumulative = Vec::with_capacity(bounds.len());
+        if let Some(counts) = self.counts {
+            let recorded: Cow<'_, [u64]> = match counts.parts().0.splits().map(Splits::bounds) {
+                Some(recorded) if recorded.len() == bounds.len() => recorded.into(),
+                // The counts are empty, or come from elsewhere.
+                _ => bounds.iter().map(|bound| to_recorded_unit(*bound, unit)).collect(),
+            };
+            let at_bounds = counts.cumulative(&recorded).zip(bounds);
+            // A negative bound is recorded as zero, but does not include that value.
+            cumulative.extend(at_bounds.map(|(count, bound)| if *bound < 0.0 { 0 } else { count }));
+        }
+        cumulative.resize(bounds.len(), 0);
+        let mut omitted = 0_u64;
+        for (bucket, count) in cumulative.iter_mut().enumerate() {
+            omitted = omitted.wrapping_add(self.cells.get(1 + bucket).copied().unwrap_or(0));
+            *count = count.saturating_add(omitted);
+        }
+        cumulative
+    }
+
+    /// Returns the cells that a series without HDR buckets would have for the same values.
+    pub fn to_cells(self, bounds: &[f64], unit: Unit) -> Vec<u64> {
+        let mut below = 0;
+        let cumulative = self.cumulative(bounds, unit).into_iter().chain([self.count()]);
+        let counts =
+            cumulative.map(|count| count.wrapping_sub(std::mem::replace(&mut below, count)));
+        [self.sum(unit).to_bits()].into_iter().chain(counts).collect()
+    }
+}
