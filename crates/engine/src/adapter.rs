@@ -34,6 +34,7 @@ pub use crate::registry::dynamic::size::FamilySize;
 pub use crate::registry::expiry::{add_sweeper, unbind};
 pub use crate::registry::idle::{ExpiryAction, IdleState, Sweep, SweepContext};
 pub use crate::registry::name_precedence::giving_way;
+pub use crate::registry::remainder::declare_remainder;
 pub use crate::registry::start_times::had_snapshot;
 pub use crate::registry::values_after_cut::{Amendments, add_amending_collector};
 pub use crate::registry::view_context::{Carried, carried, carrying};

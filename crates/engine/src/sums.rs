@@ -7,6 +7,10 @@
 //! are not exported separately is the *remainder*. A [`Filter`] omits series before they are
 //! combined, and sums metrics of any kind over the labels that it drops.
 //!
+//! If a program [records a remainder](crate::adapter::declare_remainder) itself, those metrics go
+//! through the same steps without any setting. An export that has nothing to combine passes its
+//! snapshots on unchanged.
+//!
 //! | Module | Step |
 //! |---|---|
 //! | `members` | Finds the families that make up one metric. |
@@ -56,8 +60,7 @@ use totals::BucketRemover;
 pub struct LabelSums {
     tracker: Arc<SumTracker>,
     plan: Plan,
-    /// `None` if the engine has no `Worst` setting.
-    splitter: Option<Splitter>,
+    splitter: Splitter,
     bucket_remover: BucketRemover,
     exports_rejected_records: bool,
     /// The latest result, which is reused until there is a newer snapshot.
@@ -66,27 +69,22 @@ pub struct LabelSums {
 
 impl LabelSums {
     /// Subscribes to `engine`, and combines series as `sum_over` and the engine's
-    /// [`Worst`](crate::Worst) setting specify. Returns `None` if nothing is to be combined.
-    pub fn new(engine: &EngineHandle, sum_over: &SumOver) -> Option<LabelSums> {
+    /// [`Worst`](crate::Worst) setting specify.
+    pub fn new(engine: &EngineHandle, sum_over: &SumOver) -> LabelSums {
         LabelSums::with_filter(engine, sum_over, Filter::new())
     }
 
     /// Like [`LabelSums::new`], and also applies `filter`.
-    pub fn with_filter(
-        engine: &EngineHandle,
-        sum_over: &SumOver,
-        filter: Filter,
-    ) -> Option<LabelSums> {
-        let tracker = SumTracker::new(engine, engine.latest(), sum_over, filter, Part::Http)?;
+    pub fn with_filter(engine: &EngineHandle, sum_over: &SumOver, filter: Filter) -> LabelSums {
+        let tracker = SumTracker::new(engine, engine.latest(), sum_over, filter, Part::Http);
         let subscriber = Arc::downgrade(&tracker);
         engine.subscribe_without_increases(subscriber);
-        Some(LabelSums::with_tracker(tracker))
+        LabelSums::with_tracker(tracker)
     }
 
     /// Creates a reader that shares `tracker`. The caller must pass every snapshot to `tracker`.
     pub fn with_tracker(tracker: Arc<SumTracker>) -> LabelSums {
-        let splitter =
-            tracker.rules.worst.as_ref().map(|worst| Splitter::new(&tracker.engine, worst));
+        let splitter = Splitter::new(&tracker.engine);
         LabelSums {
             exports_rejected_records: tracker.rules.filter.exports_rejected_records(),
             tracker,
@@ -100,14 +98,20 @@ impl LabelSums {
     /// Returns `snapshot` with the chosen metrics combined. If the tracker has already seen a later
     /// snapshot, the result may be based on that snapshot instead.
     pub fn combine(&mut self, snapshot: &Arc<Snapshot>) -> Arc<Snapshot> {
-        let combined = self
-            .cached(snapshot)
-            .unwrap_or_else(|| self.combine_state(&self.tracker.advance(snapshot.clone())));
+        // Advance first, because the tracker may cease to be idle with this snapshot.
+        let state = self.tracker.advance(snapshot.clone());
+        if self.tracker.is_idle() {
+            return snapshot.clone();
+        }
+        let combined = self.cached(snapshot).unwrap_or_else(|| self.combine_state(&state));
         self.remove_buckets(combined)
     }
 
     /// Replaces the histograms whose buckets the filter drops by their count and sum.
     pub fn remove_buckets(&mut self, snapshot: Arc<Snapshot>) -> Arc<Snapshot> {
+        if self.tracker.is_idle() {
+            return snapshot;
+        }
         self.bucket_remover.apply(&self.tracker.rules.filter, snapshot)
     }
 
@@ -117,6 +121,9 @@ impl LabelSums {
     pub fn combine_state(&mut self, state: &SumState) -> Arc<Snapshot> {
         let snapshot = &state.latest;
         let rules = &self.tracker.rules;
+        if rules.is_empty() {
+            return snapshot.clone();
+        }
         if let Some(last) = self.cached(snapshot) {
             return last;
         }
@@ -124,8 +131,8 @@ impl LabelSums {
             self.plan = Plan::new(rules, state, std::mem::take(&mut self.plan));
         }
         let mut columns = self.plan.columns(state, self.last.as_deref().map(Snapshot::columns));
-        if let Some(splitter) = &mut self.splitter {
-            splitter.apply(rules, &self.plan, snapshot, &mut columns);
+        if rules.has_remainders() {
+            self.splitter.apply(rules, &self.plan, snapshot, &mut columns);
         }
         let combined = if self.exports_rejected_records {
             snapshot.with_columns(columns)

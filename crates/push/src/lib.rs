@@ -361,7 +361,7 @@ impl PusherBuilder {
         let part = tachometer_engine::diagnostics::Part::Push;
         let new_tracker =
             |filter| SumTracker::new(&self.engine, latest.clone(), &SumOver::new(), filter, part);
-        // The targets without a filter share a tracker. It is `None` without `export_worst`.
+        // The targets without a filter share a tracker.
         let shared_tracker = new_tracker(Filter::new());
         let start = StartContext {
             engine: &self.engine,

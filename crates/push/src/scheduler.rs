@@ -45,9 +45,8 @@ pub(super) struct LatestSnapshot {
 pub(super) struct Removals {
     /// The series removed since the target's last push was due, unless they are part of a sum.
     pub(super) series: RemovedSeries,
-    /// Tracks the removed series that are part of a sum. `None` if the target has no filter and the
-    /// engine has no `export_worst` setting.
-    pub(super) tracker: Option<Arc<SumTracker>>,
+    /// Tracks the removed series that are part of a sum.
+    pub(super) tracker: Arc<SumTracker>,
 }
 
 impl Shared {
@@ -58,13 +57,10 @@ impl Shared {
         if snapshot.generation() > latest.generation() {
             *max_removed = latest.len().max(*max_removed);
             for Removals { series, tracker } in removals.iter_mut() {
-                match tracker {
-                    Some(tracker) => tracker.collect_removed(&snapshot, series, *max_removed),
-                    None => series.add(latest, &snapshot, *max_removed),
-                }
+                tracker.collect_removed(&snapshot, series, *max_removed);
             }
             // Targets can share a tracker, so none advances until all have collected.
-            for tracker in removals.iter().flat_map(|removals| &removals.tracker) {
+            for Removals { tracker, .. } in removals.iter() {
                 tracker.advance(snapshot.clone());
             }
             *latest = snapshot;
@@ -76,7 +72,7 @@ impl Shared {
     fn take_push_input(&self, target: usize) -> (DueSnapshot, RemovedSeries) {
         let LatestSnapshot { latest, removals, .. } = &mut *self.latest_snapshot.lock();
         let Removals { series, tracker } = &mut removals[target];
-        let sum_state = tracker.as_ref().map(|tracker| tracker.advance(latest.clone()));
+        let sum_state = tracker.advance(latest.clone());
         let due_snapshot = DueSnapshot { snapshot: latest.clone(), sum_state };
         (due_snapshot, std::mem::take(series))
     }
@@ -206,8 +202,8 @@ impl Scheduler {
                 // and sums them like any others.
                 let is_final = false;
                 tracker.advance(SnapshotPreparer::default().prepare(latest, &missed, is_final).0);
-                removals[index].tracker = Some(tracker);
-            } else if removals[index].tracker.is_none() {
+                removals[index].tracker = tracker;
+            } else if removals[index].tracker.is_idle() {
                 target.add_missed(missed);
             }
         });
@@ -331,9 +327,7 @@ impl Scheduler {
         // Dropping the senders aborts the attempts in progress.
         self.senders.clear();
         for removals in &self.shared.latest_snapshot.lock().removals {
-            if let Some(tracker) = &removals.tracker {
-                tracker.log_unmatched();
-            }
+            removals.tracker.log_unmatched();
         }
         let has_loss = self.targets.iter().any(|target| target.has_lost_data);
         let close = |(index, target): (usize, TargetState)| {

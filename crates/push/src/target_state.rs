@@ -49,8 +49,8 @@ pub(super) struct TargetState {
     /// The final snapshot, until it has been passed to [`Protocol::finish`].
     final_snapshot: Option<DueSnapshot>,
     /// Implements the target's filter, and the engine's `export_worst` setting, which exports the
-    /// worst values of a label and sums the rest. `None` without either.
-    sums: Option<LabelSums>,
+    /// worst values of a label and sums the rest.
+    sums: LabelSums,
     /// Adds the target's labels and the removed series to each snapshot before it is encoded.
     preparer: SnapshotPreparer,
     /// The final values of removed series, to include in the next payloads.
@@ -91,7 +91,7 @@ pub(super) struct TargetState {
 pub(super) struct DueSnapshot {
     pub(super) snapshot: Arc<Snapshot>,
     /// The input for `TargetState::sums`: this snapshot and the series removed before it.
-    pub(super) sum_state: Option<SumState>,
+    pub(super) sum_state: SumState,
 }
 
 /// The state of the engine when the pusher starts.
@@ -113,7 +113,7 @@ impl TargetState {
         target: ValidatedTarget,
         spool: Spool,
         metrics: Option<TargetMetrics>,
-        tracker: Option<Arc<SumTracker>>,
+        tracker: Arc<SumTracker>,
         start: StartContext<'_>,
     ) -> TargetState {
         let mut state = TargetState {
@@ -129,7 +129,7 @@ impl TargetState {
             second_chance: SecondChance::default(),
             deferred_snapshot: None,
             final_snapshot: None,
-            sums: tracker.map(LabelSums::with_tracker),
+            sums: LabelSums::with_tracker(tracker),
             removed_series: RemovedSeries::default(),
             max_removed: MAX_PUSH_GONE_SERIES,
             sent_gauges: Cursor::new(Tracked::Scalars),
@@ -216,18 +216,12 @@ impl TargetState {
     /// receives a group's first values when the group is selected, and its last values when the
     /// group is deselected.
     fn select_series(&mut self, due_snapshot: &DueSnapshot) -> Arc<Snapshot> {
-        match (&mut self.sums, &due_snapshot.sum_state) {
-            (Some(sums), Some(sum_state)) => sums.combine_state(sum_state),
-            _ => due_snapshot.snapshot.clone(),
-        }
+        self.sums.combine_state(&due_snapshot.sum_state)
     }
 
     /// Returns `snapshot` without the histogram buckets that the target's filter drops.
     fn remove_buckets(&mut self, snapshot: Arc<Snapshot>) -> Arc<Snapshot> {
-        match &mut self.sums {
-            Some(sums) => sums.remove_buckets(snapshot),
-            None => snapshot,
-        }
+        self.sums.remove_buckets(snapshot)
     }
 
     /// Records that an attempt of the flush in progress has failed.

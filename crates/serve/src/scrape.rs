@@ -125,9 +125,9 @@ pub(super) struct ScrapeRenderer {
     /// The application's encoders, by format index. They may have state that cannot be recomputed,
     /// so they are not in the cache.
     custom_encoders: HashMap<usize, ChargedEncoder>,
-    /// Omits and sums series as the listener's settings specify, if they change any.
+    /// Omits and sums series as the listener's settings specify.
     #[cfg(feature = "sums")]
-    sums: Option<LabelSums>,
+    sums: LabelSums,
     cache: Arc<ScrapeCache>,
     /// The last streamed response for each format and coding.
     streams: HashMap<(usize, Coding), SharedStream>,
@@ -203,7 +203,7 @@ impl ScrapeRenderer {
     ) -> Result<Scrape, ScrapeError> {
         let snapshot = input.snapshot.clone();
         #[cfg(feature = "sums")]
-        let snapshot = self.sums.as_mut().map(|sums| sums.combine(&snapshot)).unwrap_or(snapshot);
+        let snapshot = self.sums.combine(&snapshot);
         let is_cacheable = key.options.filter.is_empty();
         if is_cacheable
             && let Some(cached) = self.cache.responses.lock().get(&(key.format, key.coding))

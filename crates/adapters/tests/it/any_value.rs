@@ -80,7 +80,7 @@ fn every_finite_value_is_counted_once_by_every_reader() {
         let engine = manual_engine(&registry);
         let mut filter = Filter::new();
         filter.drop_label("part", ["*"], None).unwrap();
-        let mut sums = LabelSums::with_filter(&engine.handle(), &SumOver::new(), filter).unwrap();
+        let mut sums = LabelSums::with_filter(&engine.handle(), &SumOver::new(), filter);
         let mut otlp = OtlpEncoder::json().temporality(Temporality::Delta);
         let mut statsd = StatsdEncoder::new();
         let (mut values, mut last) = (Vec::new(), engine.refresh());

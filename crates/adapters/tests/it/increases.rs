@@ -92,7 +92,7 @@ impl Export {
         let mut filter = Filter::new();
         filter.drop_label("member", ["*"], None).unwrap();
         let sums = LabelSums::with_filter(&process.engine.handle(), &SumOver::new(), filter);
-        Export { sums: sums.unwrap(), receivers: Receivers::new(), last: None }
+        Export { sums, receivers: Receivers::new(), last: None }
     }
 
     fn check(&mut self, snapshot: &Arc<Snapshot>, truth: Totals, case: &str) {

@@ -50,6 +50,10 @@ use tachometer_support::sync::Mutex;
 /// This works with the probes of all Raft adapters. A node must have the same Raft ID in all of its
 /// groups, and a group the same name on all nodes. Clones refer to the same groups.
 ///
+/// In a snapshot, a promoted group's counters end with its promotion. Listeners and push targets
+/// move their final values to a constant series of the remainder, so the exported counters add up
+/// to the true totals, and so do their increases.
+///
 /// # Which groups are promoted
 ///
 /// A node sorts its troubled replicas by their kind of trouble, and by whom the trouble concerns,

@@ -5,11 +5,12 @@ use super::nodes::{NodeNumber, Nodes};
 use super::totals::{NodeCounts, ScanTotals};
 use super::trouble::{self, Condition, Conditions};
 use crate::series::Series;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use tachometer_catalogue::raft::rows::OTHER_GROUPS;
 use tachometer_catalogue::raft::{NodeState, RaftGroupsMetrics};
 use tachometer_catalogue::served::raft_group_bundles;
-use tachometer_engine::adapter::giving_way;
+use tachometer_engine::adapter::{declare_remainder, giving_way};
 use tachometer_engine::{Error, Gauge, Kind, Registry, WeakRegistry};
 use tachometer_support::sync::Mutex;
 
@@ -56,11 +57,15 @@ impl Remainder {
         let scope = registry.scope([(LABEL, OTHER_GROUPS), ("remainder", "true")])?;
         let bundles = raft_group_bundles();
         let mut hidden = vec![SERVING_TIME];
+        let mut totals = BTreeSet::new();
         for series in bundles.iter().flat_map(|bundle| bundle.series()) {
             if series.kind() == Kind::Gauge {
                 hidden.push(series.full_name());
+            } else if series.full_name() != SERVING_TIME {
+                totals.insert(series.full_name().to_owned());
             }
         }
+        declare_remainder(registry, LABEL, totals);
         let series = Series::register_shared(&scope, &hidden)?;
         hidden.retain(|name| !NODE_GAUGES.contains(name));
         let of_node = Series::register_shared(&scope, &hidden)?;

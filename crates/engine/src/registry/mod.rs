@@ -46,6 +46,7 @@ pub(crate) mod registration;
 #[cfg(feature = "derive")]
 mod registration_check;
 mod rejected;
+pub(crate) mod remainder;
 pub(crate) mod resume;
 mod resume_state;
 mod scan;

@@ -13,6 +13,7 @@ use super::list::List;
 use super::name_precedence::GivingWay;
 use super::registration::{Registration, SlotGuard};
 use super::rejected::Rejected;
+use super::remainder::SharedRemainder;
 use super::resume_state::ResumeState;
 use super::scope::Scope;
 use super::series::Series;
@@ -45,6 +46,7 @@ pub(crate) struct RegistryInner {
     turnstile: Mutex<()>,
     pub(super) created: CreationTime,
     pub(crate) combinations: SharedCombinations,
+    pub(crate) remainder: SharedRemainder,
     /// A copy of the settings that can be read without the lock. It is set when a histogram first
     /// uses the settings, after which they cannot change.
     pub(super) final_settings: OnceBox<RegistrySettings>,

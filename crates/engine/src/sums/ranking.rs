@@ -295,6 +295,9 @@ fn groups_of(layout: &Layout, rules: &Rules) -> HashSet<String> {
     let mut groups = HashSet::new();
     for family in &layout.families {
         let rule = rules.for_family(layout, family);
+        if rule.worst.is_none() {
+            continue;
+        }
         let selection = rules.filter.selection(layout, family);
         let exported = family.series.iter().filter(|series| selection.contains(&series.labels));
         // What the application has already combined stays in the remainder.

@@ -1,7 +1,11 @@
 //! Replaces each sum over groups by the series of the worst groups and of the remainder.
 //!
-//! [`Worst`] treats each value of one label as a group. The worst groups are selected and exported
+//! [`Worst`](crate::Worst) treats each value of one label as a group. The worst groups are selected and exported
 //! separately, and one remainder series stands for all other groups.
+//!
+//! If the program records the remainder itself, all groups with series of their own are selected.
+//! They need no handover time, which would delay their alerts: a [`Breakdown`] still exports the
+//! zero and the final value of each series once.
 
 use super::amount::{Amount, combine};
 use super::breakdown::{Breakdown, FormerGroups, Reading};
@@ -10,8 +14,8 @@ use super::plan::Plan;
 use super::ranking::Ranking;
 use super::rules::{Rule, Rules};
 use crate::aggregate::handle::EngineHandle;
-use crate::declaration::{Bundle, Combine};
-use crate::worst::{REMAINDER_LABEL, Worst, declared_series};
+use crate::declaration::{Bundle, Combine, REMAINDER_VALUE};
+use crate::worst::{REMAINDER_LABEL, declared_series};
 use crate::{Definition, Exemplar, Snapshot};
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
@@ -30,7 +34,6 @@ use tachometer_model::snapshot::{Columns, SnapshotExt as _};
 #[derive(Debug)]
 pub(super) struct Splitter {
     engine: EngineHandle,
-    worst: Arc<Worst>,
     /// The registry's declarations of metrics, which affect how groups are ranked. They are copied
     /// here, because the last export may run after the engine is dropped.
     bundles: Vec<Arc<Bundle>>,
@@ -68,10 +71,9 @@ impl<'a> Metric<'a> {
 }
 
 impl Splitter {
-    pub(super) fn new(engine: &EngineHandle, worst: &Arc<Worst>) -> Splitter {
+    pub(super) fn new(engine: &EngineHandle) -> Splitter {
         Splitter {
             engine: engine.clone(),
-            worst: worst.clone(),
             bundles: Vec::new(),
             ranking: Ranking::new(engine),
             breakdowns: HashMap::new(),
@@ -89,10 +91,12 @@ impl Splitter {
         snapshot: &Snapshot,
         columns: &mut Columns,
     ) {
-        if let Some(registry) = self.engine.registry() {
-            self.bundles = registry.bundles();
+        if let Some(worst) = &rules.worst {
+            if let Some(registry) = self.engine.registry() {
+                self.bundles = registry.bundles();
+            }
+            self.ranking.update(worst, rules, &self.engine, &self.bundles, snapshot);
         }
-        self.ranking.update(&self.worst, rules, &self.engine, &self.bundles, snapshot);
 
         let recorded_layout = &snapshot.columns().layout;
         let summed = columns.layout.clone();
@@ -137,6 +141,13 @@ impl Splitter {
         columns.layout = self.layout.clone();
     }
 
+    fn is_selected(&self, metric: &Metric<'_>, group: &str) -> bool {
+        match metric.rule.worst {
+            Some(_) => self.ranking.is_selected(group),
+            None => group != REMAINDER_VALUE,
+        }
+    }
+
     /// Returns the series that replace the sums of a gauge: those of the selected groups, and
     /// remainders that combine the values of the other groups.
     fn split_gauges(&self, metric: &Metric<'_>, columns: &mut Columns) -> Vec<SeriesLayout> {
@@ -144,7 +155,7 @@ impl Splitter {
         let values = &metric.snapshot.columns().scalars;
         let layout = &metric.snapshot.columns().layout;
         let Some(recorded) = metric.recorded else { return Vec::new() };
-        let gauges = Gauges { layout, declared: &metric.plan.declared, worst: Some(&self.worst) };
+        let gauges = Gauges { layout, declared: &metric.plan.declared, worst: metric.rule.worst };
         let method = gauges.combination(recorded, Over::Groups);
         let within_group = gauges.combination(recorded, Over::DroppedLabels);
         let is_itemized = method != Combine::Sum
@@ -159,7 +170,7 @@ impl Splitter {
         let mut series = Vec::new();
         for (group, entry) in metric.series_with_groups() {
             let bits = values[entry.value_index];
-            let is_selected = self.ranking.is_selected(group);
+            let is_selected = self.is_selected(metric, group);
             if is_selected || is_itemized && self.ranking.is_troubled(group) {
                 let labels: Labels =
                     metric.rule.labels_if_selected(&entry.labels).into_iter().cloned().collect();
@@ -204,6 +215,7 @@ impl Splitter {
     ) -> Vec<SeriesLayout> {
         let definition = metric.definition;
         let now = metric.snapshot.moment();
+        let handover = metric.rule.worst.map_or(Duration::ZERO, |worst| worst.handover);
         let mut readings = self.readings(metric);
         let mut series = Vec::new();
         for sum in &metric.sums {
@@ -213,7 +225,7 @@ impl Splitter {
                 breakdown.unwrap_or_else(|| Breakdown::new(definition, sum.created()));
             let readings = readings.remove(&sum.labels).unwrap_or_default();
             let total = Amount::read(definition, columns, sum.value_index);
-            breakdown.update(total, readings, now, self.worst.handover);
+            breakdown.update(total, readings, now, handover);
 
             let mut entry = derived_series(definition, sum.labels.clone(), breakdown.created);
             if sum.start_time().is_none() {
@@ -244,7 +256,7 @@ impl Splitter {
         let columns = metric.snapshot.columns();
         let mut readings: HashMap<Labels, BTreeMap<Labels, Reading>> = HashMap::new();
         for (_, entry) in
-            metric.series_with_groups().filter(|(group, _)| self.ranking.is_selected(group))
+            metric.series_with_groups().filter(|(group, _)| self.is_selected(metric, group))
         {
             let sum = metric.rule.sum_labels(&entry.labels).into_iter().cloned().collect();
             let group =

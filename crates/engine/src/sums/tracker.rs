@@ -178,24 +178,30 @@ impl Subscriber for SumTracker {
 impl SumTracker {
     /// Creates a tracker that starts at `latest` and combines series as `sum_over`, `filter` and
     /// the engine's [`Worst`](crate::Worst) setting specify. Warnings are reported under `part`.
-    /// Returns `None` if nothing is to be combined or omitted.
     pub fn new(
         engine: &EngineHandle,
         latest: Arc<Snapshot>,
         sum_over: &SumOver,
         filter: Filter,
         part: Part,
-    ) -> Option<Arc<SumTracker>> {
+    ) -> Arc<SumTracker> {
         let recovery_message = "all sums of ended series are kept again";
         let tracker = SumTracker {
             unmatched: Mutex::new(Unmatched::new(&filter, latest.elapsed() + engine.age(&latest))),
-            rules: Rules::new(sum_over, filter, engine)?,
+            rules: Rules::new(sum_over, filter, engine),
             engine: engine.clone(),
             state: Mutex::new(SumState { latest, ended: Arc::default(), limit: MAX_ENDED_SUMS }),
             limit_reached: engine.condition(part, recovery_message),
         };
+        tracker.rules.follow_declaration(&Layout::default());
         tracker.add_baselines(&mut tracker.state.lock(), &Layout::default());
-        Some(Arc::new(tracker))
+        Arc::new(tracker)
+    }
+
+    /// Whether nothing is combined or omitted so far. That changes if the program
+    /// [declares a remainder](crate::adapter::declare_remainder).
+    pub fn is_idle(&self) -> bool {
+        self.rules.is_empty()
     }
 
     /// Adds the series that `snapshot` no longer has to `removed`, if their final values need an
@@ -204,6 +210,9 @@ impl SumTracker {
     #[inline]
     pub fn collect_removed(&self, snapshot: &Snapshot, removed: &mut RemovedSeries, limit: usize) {
         let state = self.state.lock().clone();
+        if self.is_idle() {
+            return removed.add(&state.latest, snapshot, limit);
+        }
         // The selection and the rule of each metric that has lost series.
         let decisions = RefCell::new(HashMap::new());
         removed.add_except(&state.latest, snapshot, limit, |layout, family, series| {
@@ -229,7 +238,8 @@ impl SumTracker {
         let mut state = self.state.lock();
         if snapshot.generation() > state.latest.generation() {
             let previous = std::mem::replace(&mut state.latest, snapshot.clone());
-            if previous.columns().layout.id != snapshot.columns().layout.id {
+            self.rules.follow_declaration(&previous.columns().layout);
+            if !self.is_idle() && previous.columns().layout.id != snapshot.columns().layout.id {
                 self.add_final_values(&mut state, previous.columns());
                 widen_ended(&mut state);
                 self.add_baselines(&mut state, &previous.columns().layout);

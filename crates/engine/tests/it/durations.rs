@@ -327,7 +327,7 @@ fn a_sum_over_labels_keeps_the_integers_of_a_series_that_ended_before_the_first_
             .unwrap();
         let mut over = SumOver::new();
         over.add("side", name);
-        let mut sums = LabelSums::new(&engine.handle(), &over).unwrap();
+        let mut sums = LabelSums::new(&engine.handle(), &over);
         wait.member(["left"]).record(3);
         for _ in 0..5 {
             sums.combine(&engine.refresh());

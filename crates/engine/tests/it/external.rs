@@ -235,7 +235,7 @@ fn label_sums_skip_histogram_and_summary_counts_and_count_a_resumed_series_once(
     let (registry, engine) = registry_and_engine();
     let mut sum_over = SumOver::new();
     sum_over.add("peer", "*");
-    let mut sums = LabelSums::new(&engine.handle(), &sum_over).unwrap();
+    let mut sums = LabelSums::new(&engine.handle(), &sum_over);
     for (name, peer) in
         [("own_count", "a"), ("own_count", "b"), ("token_bucket", "a"), ("token_bucket", "b")]
     {

@@ -42,6 +42,7 @@ mod peaks;
 mod readers;
 mod refused;
 mod registry_settings;
+mod remainder;
 mod removal;
 mod replacement;
 // The portable back end reserves no address space.

@@ -49,7 +49,7 @@ fn assert_never_goes_back<F: Fn(u64)>(register: impl Fn(&Registry, &ManualClock)
     let (record, mut random) = (register(&registry, &clock), Random::new(7));
     let mut filter = Filter::new();
     filter.drop_label("peer", ["*"], None).unwrap();
-    let mut sums = LabelSums::with_filter(&engine.handle(), &SumOver::new(), filter).unwrap();
+    let mut sums = LabelSums::with_filter(&engine.handle(), &SumOver::new(), filter);
     let mut last = BTreeMap::new();
     for step in 0..500 {
         for _ in 0..random.below(4) {

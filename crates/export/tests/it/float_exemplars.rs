@@ -145,7 +145,7 @@ impl Peers {
             .unwrap();
         let mut sum_over = SumOver::default();
         sum_over.add("peer", "*");
-        let sums = is_summed.then(|| LabelSums::new(&engine.handle(), &sum_over).unwrap());
+        let sums = is_summed.then(|| LabelSums::new(&engine.handle(), &sum_over));
         Peers { wait, clock, engine, sums }
     }
 

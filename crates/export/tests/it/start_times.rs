@@ -152,7 +152,7 @@ fn a_sum_has_a_start_time_only_if_all_of_its_parts_have_one() {
     own.metric("jobs_total", "Jobs.").float_counter().unwrap().add(1.0);
     let mut sum_over = SumOver::new();
     sum_over.add("node", "*");
-    let mut sums = LabelSums::new(&engine.handle(), &sum_over).unwrap();
+    let mut sums = LabelSums::new(&engine.handle(), &sum_over);
     let mut next_sums = || sums.combine(&next_snapshot(&engine, &clock));
     assert_started(&next_sums(), &["jobs", "own"]);
 

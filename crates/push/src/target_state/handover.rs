@@ -181,9 +181,10 @@ impl TargetState {
         let mut snapshot = Arc::new(push.snapshot.before_first_generation());
         let (filter, part) = (handover.filter.clone(), diagnostics::Part::Push);
         let tracker = SumTracker::new(engine, snapshot.clone(), &SumOver::new(), filter, part);
+        let tracker = (!tracker.is_idle()).then_some(tracker);
         if let Some(tracker) = &tracker {
-            let sums = self.sums.insert(LabelSums::with_tracker(tracker.clone()));
-            snapshot = sums.combine_state(&tracker.advance(snapshot));
+            self.sums = LabelSums::with_tracker(tracker.clone());
+            snapshot = self.sums.combine_state(&tracker.advance(snapshot));
         }
         let is_final = false;
         let (snapshot, _) = self.preparer.prepare(&snapshot, &push.displacing, is_final);

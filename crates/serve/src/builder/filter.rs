@@ -150,8 +150,8 @@ impl ListenerBuilder {
 }
 
 impl Config {
-    /// Returns what omits and sums the series of a scrape, or `None` if no setting changes any.
-    pub(crate) fn label_sums(&self, engine: &EngineHandle) -> Option<LabelSums> {
+    /// Returns what omits and sums the series of a scrape.
+    pub(crate) fn label_sums(&self, engine: &EngineHandle) -> LabelSums {
         let filter = self.filter.clone().for_export(format!("{}/metrics", self.prefix), Vec::new());
         LabelSums::with_filter(engine, &self.sum_over, filter)
     }

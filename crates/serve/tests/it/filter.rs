@@ -283,7 +283,7 @@ fn selectors_are_evaluated_only_when_the_layout_changes() {
     let engine = engine_with_peers();
     let mut filter = Filter::new();
     filter.keep_series([r#"{peer!="b"}"#], Some(counting_parser)).unwrap();
-    let mut sums = LabelSums::with_filter(&engine.handle(), &SumOver::new(), filter).unwrap();
+    let mut sums = LabelSums::with_filter(&engine.handle(), &SumOver::new(), filter);
     let sent = |peer| engine.registry().metric("sent_total", "Sent.").label("peer", peer).counter();
     let mut export = || {
         let total = sums.combine(&engine.refresh()).counter("sent_total").unwrap();

@@ -30,7 +30,7 @@ const TOTALS: [&str; 5] = ["n_total", "h_count", "h_sum", "s_count", "s_sum"];
 fn sums_without_p(fixture: &Fixture, metrics: &str) -> LabelSums {
     let mut filter = Filter::new();
     filter.drop_label("p", [metrics], None).unwrap();
-    LabelSums::with_filter(&fixture.engine.handle(), &SumOver::new(), filter).unwrap()
+    LabelSums::with_filter(&fixture.engine.handle(), &SumOver::new(), filter)
 }
 
 /// Returns a function that polls a page, and returns the snapshot without and with `p` dropped from
@@ -215,8 +215,8 @@ fn negative_values_lower_the_sum_of_a_histogram_without_buckets() {
     let histogram = fixture.registry.metric("n", "Numbers.").float_histogram(&[1.0]).unwrap();
     let mut filter = Filter::new();
     filter.drop_series(["n_bucket", "n_count"], None).unwrap();
-    let sums = LabelSums::with_filter(&fixture.engine.handle(), &SumOver::new(), filter);
-    let (mut sums, mut statsd) = (sums.unwrap(), StatsdEncoder::new());
+    let mut sums = LabelSums::with_filter(&fixture.engine.handle(), &SumOver::new(), filter);
+    let mut statsd = StatsdEncoder::new();
     let mut otlp = OtlpEncoder::json().temporality(Temporality::Delta);
     for number in [100.0, -1.0, -1.0, -200.0, 3.0] {
         histogram.record(number);

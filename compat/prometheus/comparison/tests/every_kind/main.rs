@@ -104,7 +104,7 @@ impl Run {
         let history = History::builder().start(&engine).unwrap();
         let mut sum_over = SumOver::new();
         sum_over.add("key", "*");
-        let sums = LabelSums::new(&engine.handle(), &sum_over).unwrap();
+        let sums = LabelSums::new(&engine.handle(), &sum_over);
         let model = Model::default();
         let receivers = exports::receivers();
         let snapshots_taken = vec![(engine.refresh(), State::new())];

@@ -197,7 +197,7 @@ fn a_sum_keeps_ended_integer_series_when_a_float_counter_joins() {
     let (registry, engine) = included_registry();
     let mut sum_over = SumOver::new();
     sum_over.add("kind", "*");
-    let mut sums = LabelSums::new(&engine.handle(), &sum_over).unwrap();
+    let mut sums = LabelSums::new(&engine.handle(), &sum_over);
     let options = |kind| Opts::new("jobs", "Help.").const_label("kind", kind);
     let integer = register_int_counter_with_registry!(options("whole"), registry).unwrap();
     integer.inc_by(10);

@@ -1,11 +1,11 @@
-//! Prometheus counts all errors of a group that is being promoted, if the export has a handover.
+//! Prometheus counts all errors of a group that is being promoted.
 
 use super::Leader;
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::Command;
 use std::time::Duration;
 use tachometer::facade::consensus::{Groups, Reply};
-use tachometer::{Engine, ManualClock, Registry, Snapshot, Value, Worst};
+use tachometer::{Engine, ManualClock, Registry, Snapshot, Value};
 use tachometer_engine::columns::{LabelSums, SumOver};
 use tachometer_engine::runtime::EngineExt as _;
 use test_support::{folders, run_isolated};
@@ -30,9 +30,8 @@ fn errors(snapshot: &Snapshot) -> Scrape {
 /// Returns the scrapes in each phase, while a group fails 1,000 writes in ten seconds, is promoted and returns.
 fn scrapes() -> Vec<Vec<Scrape>> {
     let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1_000)));
-    let builder = Engine::builder().registry(&registry).manual(&clock);
-    let engine = builder.export_worst(Worst::new("group", 48)).start().unwrap();
-    let new_export = |_| LabelSums::new(&engine.handle(), &SumOver::new()).unwrap();
+    let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
+    let new_export = |_| LabelSums::new(&engine.handle(), &SumOver::new());
     let mut exports = Vec::from_iter((0..INTERVAL).map(new_export));
     let mut phases = vec![Vec::new(); INTERVAL];
     clock.drive_timers(|| {
@@ -59,6 +58,21 @@ fn the_exported_total_never_falls() {
             assert!(scrapes.iter().flat_map(Scrape::keys).any(|it| it.contains("orders/7")));
             let totals = Vec::from_iter(scrapes.iter().map(|it| it.values().sum::<u64>()));
             assert!(totals.is_sorted() && totals.last() == Some(&1_000), "{scrapes:?}");
+        }
+    });
+}
+
+#[test]
+fn each_error_is_an_increase_between_two_scrapes() {
+    run_isolated(|| {
+        for scrapes in scrapes() {
+            let mut increase = 0;
+            for (before, after) in scrapes.iter().zip(&scrapes[1..]) {
+                for (labels, count) in after {
+                    increase += before.get(labels).map_or(0, |earlier| count - earlier);
+                }
+            }
+            assert_eq!(increase, 1_000, "{scrapes:?}");
         }
     });
 }
