@@ -4,6 +4,10 @@
 //! Nothing tells them from the others, and a snapshot must not take that value away from the
 //! program's own scrape. So while the program calls `gather`, periodic snapshots show its last
 //! reading. A snapshot that is requested is a scrape too, and calls the collector.
+//!
+//! Of two readings that overlap, either can have the higher counts. A counter must not fall from one
+//! snapshot to the next, so a reading of `gather` serves only if it began after the previous reading
+//! had ended.
 
 use crate::core::Collector;
 use crate::proto::MetricFamily;
@@ -19,8 +23,26 @@ const PATIENCE: Duration = Duration::from_secs(2);
 
 pub(super) struct Reader {
     collector: Arc<dyn Collector>,
-    /// While the program calls `gather`, the last reading and until when it serves. Never locked while the collector runs.
-    latest: ForkLock<Option<(Vec<MetricFamily>, Instant)>>,
+    /// `None` until the program calls `gather`. Never locked while the collector runs.
+    latest: ForkLock<Option<Reading>>,
+}
+
+struct Reading {
+    families: Vec<MetricFamily>,
+    /// How often `families` was replaced.
+    version: u64,
+    serves_until: Instant,
+}
+
+impl Reading {
+    fn expired() -> Reading {
+        Reading { families: Vec::new(), version: 0, serves_until: Instant::now() }
+    }
+
+    fn replace(&mut self, families: &[MetricFamily]) {
+        self.families = families.to_vec();
+        self.version += 1;
+    }
 }
 
 fn after(duration: Duration) -> Instant {
@@ -37,27 +59,33 @@ impl Reader {
         if !has_engine || self.collector.tachometer_resets_nothing() {
             return self.collector.collect();
         }
-        if let Some((_, until)) = &mut *self.latest.lock() {
-            *until = after(PATIENCE).min(*until);
-        }
+        let version = {
+            let mut latest = self.latest.lock();
+            let latest = latest.get_or_insert_with(Reading::expired);
+            latest.serves_until = after(PATIENCE).min(latest.serves_until);
+            latest.version
+        };
         let families = self.collector.collect();
-        *self.latest.lock() = Some((families.clone(), after(READING_LIFETIME)));
+        if let Some(latest) = &mut *self.latest.lock() {
+            if latest.version == version {
+                latest.replace(&families);
+            }
+            latest.serves_until = after(READING_LIFETIME);
+        }
         families
     }
 
     pub(super) fn read_for_snapshot(&self) -> Vec<MetricFamily> {
-        let mut latest = self.latest.lock();
-        latest.take_if(|(_, until)| *until <= Instant::now());
         if is_periodic_snapshot()
-            && let Some((families, _)) = &*latest
+            && let Some(latest) = &*self.latest.lock()
+            && Instant::now() < latest.serves_until
         {
-            return families.clone();
+            return latest.families.clone();
         }
-        drop(latest);
         let families = self.collector.collect();
-        // A counter must not fall back to the older reading.
-        if let Some((latest, _)) = &mut *self.latest.lock() {
-            latest.clone_from(&families);
+        // The snapshot shows this reading, so later ones must not return to an earlier reading.
+        if let Some(latest) = &mut *self.latest.lock() {
+            latest.replace(&families);
         }
         families
     }

@@ -419,3 +419,40 @@ fn periodic_snapshots_take_nothing_from_gather() {
     LARGEST.store(3, Ordering::Relaxed);
     assert_eq!(engine.refresh().gauge("largest"), Ok(3.0));
 }
+
+#[test]
+fn a_gather_that_a_snapshot_overtakes_does_not_turn_later_snapshots_back() {
+    static TOTAL: AtomicU64 = AtomicU64::new(1);
+    static PAUSE: std::sync::Barrier = std::sync::Barrier::new(2);
+    let (registry, target) = (Registry::new(), tachometer_engine::Registry::new());
+    registry.include_in(&target);
+    let interval = std::time::Duration::from_millis(10);
+    let engine = Engine::builder().registry(&target).interval(interval).start().unwrap();
+    let gathering_thread = std::thread::current().id();
+    let read = Box::new(move || {
+        let total = TOTAL.load(Ordering::Relaxed);
+        if std::thread::current().id() == gathering_thread {
+            PAUSE.wait();
+            PAUSE.wait();
+        }
+        total as f64
+    });
+    registry.register(Box::new(PullingGauge::new("total", "Help.", read).unwrap())).unwrap();
+    // The first round has no earlier reading of `gather`.
+    for total in [2, 3] {
+        std::thread::scope(|threads| {
+            threads.spawn(|| {
+                PAUSE.wait();
+                TOTAL.store(total, Ordering::Relaxed);
+                while engine.refresh().gauge("total") != Ok(total as f64) {}
+                PAUSE.wait();
+            });
+            assert_eq!(registry.gather().len(), 1);
+        });
+        let later = engine.snapshot().generation() + 3;
+        while engine.snapshot().generation() < later {
+            std::thread::sleep(interval);
+        }
+        assert_eq!(engine.snapshot().gauge("total"), Ok(total as f64));
+    }
+}
