@@ -229,3 +229,14 @@ fn the_default_limit_bounds_the_bytes_of_label_values() {
         assert_eq!(now.counter_with("hits_total", &[("url", "short")]), Ok(1));
     });
 }
+
+#[test]
+fn a_family_with_a_huge_limit_overflows_in_little_memory() {
+    let registry = Registry::new();
+    let engine = manual_engine(&registry);
+    let open = registry.metric("open", "Open files.").limit(usize::MAX);
+    let open: FamilyOf<UpDownCounter, [String; 1]> = open.keys(["path"]).family_of().unwrap();
+    let too_long = "x".repeat(1 << 20);
+    open.at([too_long.as_str()]).inc();
+    assert_eq!(engine.refresh().gauge_with("open", &[("overflow", "true")]), Ok(1.0));
+}

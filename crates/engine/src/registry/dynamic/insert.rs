@@ -205,7 +205,7 @@ impl DynamicFamily {
         let Some(guard) = guard else {
             if self.definition.kind == Kind::Gauge {
                 // Refusals take no lock, so the record of them must exist first.
-                self.begin_overflowing(&mut tables);
+                self.begin_overflowing(&mut tables, &members);
             }
             // While there is room for aliases, only its text shows whether a value has a series.
             let may_be_alias = is_at_limit && has_room_for_key && self.has_digests();

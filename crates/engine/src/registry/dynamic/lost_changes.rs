@@ -19,9 +19,9 @@ pub(super) struct LostChanges(Box<[AtomicU64]>);
 
 // Relaxed: a cell guards no other data. A change sees the refused ones that happened before it.
 impl LostChanges {
-    /// Returns two cells for each series of a family that has `limit`, and at least 8,192.
-    pub(super) fn for_limit(limit: usize) -> LostChanges {
-        LostChanges((0..limit.saturating_mul(2).max(8_192)).map(|_| AtomicU64::new(0)).collect())
+    /// Returns two cells for each of a family's `members`, and at least 8,192.
+    pub(super) fn for_members(members: usize) -> LostChanges {
+        LostChanges((0..(2 * members).max(8_192)).map(|_| AtomicU64::new(0)).collect())
     }
 
     pub(super) fn clear(&self) {

@@ -21,7 +21,7 @@ use super::format::{Format, with_texts};
 use super::insert::{Purpose, new_series};
 use super::key::{Field, Packed, is_key, key_of};
 use super::lost_changes::LostChanges;
-use super::{DynamicFamily, MemberState, hash_of};
+use super::{DynamicFamily, MemberList, MemberState, hash_of};
 use crate::Kind;
 use crate::limits::{MAX_LABEL_VALUE_BYTES, MAX_LABELS, MAX_OVERFLOW_SERIES};
 use crate::options::Encoding;
@@ -194,7 +194,8 @@ impl DynamicFamily {
         if self.has_ended() {
             return None;
         }
-        let (overflowed, hash) = (self.begin_overflowing(&mut tables), hash_of(kept));
+        let overflowed = self.begin_overflowing(&mut tables, &self.lock());
+        let hash = hash_of(kept);
         if let Some(series) = overflowed.series.find(hash, |series| is_key(&series.key, kept)) {
             return Some(series.guard.clone());
         }
@@ -238,7 +239,11 @@ impl DynamicFamily {
     }
 
     /// Returns the state of a family that has overflowed, and creates it on the first call.
-    pub(super) fn begin_overflowing(&self, tables: &mut Tables) -> &Overflowed {
+    pub(super) fn begin_overflowing(
+        &self,
+        tables: &mut Tables,
+        members: &MemberList,
+    ) -> &Overflowed {
         self.overflowed.get_or_init(|| {
             let needs_balancing = self.definition.kind == Kind::UpDownCounter;
             if needs_balancing {
@@ -250,8 +255,8 @@ impl DynamicFamily {
             Box::new(Overflowed {
                 series: Table::new(),
                 len: AtomicUsize::new(0),
-                hashes: needs_balancing.then(|| BloomFilter::for_limit(self.limit())),
-                lost_changes: is_gauge.then(|| LostChanges::for_limit(self.limit())),
+                hashes: needs_balancing.then(|| BloomFilter::for_members(members.states.len())),
+                lost_changes: is_gauge.then(|| LostChanges::for_members(members.states.len())),
             })
         })
     }
@@ -329,7 +334,7 @@ impl DynamicFamily {
         if self.is_overflow_exported.load(Ordering::Relaxed) || self.has_ended() {
             return;
         }
-        self.begin_overflowing(tables);
+        self.begin_overflowing(tables, &self.lock());
         let (registration, labels) = self.overflow.series();
         // The overflow series replaces any series that was registered with the same labels.
         let other = tables.families[self.name()].live_series(labels);
