@@ -230,6 +230,9 @@ struct MemberList {
 }
 
 /// The part of a series' state that is needed for registration and expiry.
+///
+/// A series can be a member of several families. It leaves each by that family's rules, and ends
+/// when it leaves the last.
 #[derive(Debug)]
 struct MemberState {
     member: Arc<Member>,
@@ -246,22 +249,9 @@ struct MemberState {
     is_forgotten: bool,
     /// Whether a timer has kept the series from expiring, and was still running at the last sweep.
     has_timers: bool,
-    origin: Origin,
     /// The series was added after the family had overflowed, so the overflow series may have some
     /// of its updates.
     was_added_after_overflow: bool,
-}
-
-/// Where the series of a member comes from.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Origin {
-    /// The family has created it, or taken it over from one that has ended.
-    Own,
-    /// It was registered outside any family.
-    Adopted,
-    /// It was a member of another family first. When it is due for removal, it only leaves this
-    /// family, and the other decides when it ends.
-    Guest,
 }
 
 /// A value of [`DynamicFamily::pending_removals`]: no member waits for removal.
@@ -467,6 +457,7 @@ impl MemberList {
             // up.
             self.states.reserve_exact((len / 2).max(2));
         }
+        entry.registration().memberships().fetch_add(1, Ordering::Relaxed);
         self.size.add(entry.own_labels());
         if let Some(index) = &mut self.by_label {
             index.insert(&entry);
@@ -499,9 +490,20 @@ impl MemberState {
         self.guard.series().1.own
     }
 
-    /// Whether the series has a handle. The guard of a guest's other family is none.
+    fn registration(&self) -> &Arc<Registration> {
+        self.guard.series().0
+    }
+
+    /// Returns the number of families that have the series, including this one.
+    fn family_count(&self) -> usize {
+        self.registration().memberships().load(Ordering::Relaxed).into()
+    }
+
+    /// Whether anything but the registry and its families holds the series.
     fn has_handles(&self) -> bool {
-        self.guard.has_more_handles_than((self.origin == Origin::Guest).into())
+        // In this order, so that a family that leaves in between cannot hide a handle. One that
+        // joins in between keeps the series itself.
+        Arc::strong_count(self.registration()) > 1 + self.family_count()
     }
 
     /// Keeps the series from being removed at the next sweep, because it was looked up.

@@ -14,7 +14,7 @@ use crate::{Definition, Kind};
 use std::mem::ManuallyDrop;
 use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU16, Ordering};
 use tachometer_kernel::binding::Route;
 use tachometer_kernel::refs::{Slot, SlotRef};
 use tachometer_kernel::retire;
@@ -41,14 +41,15 @@ pub(crate) struct Registration {
 }
 
 /// The first slot of a [`Registration`], and the series that use its slots. The labels stored here
-/// omit the labels of the scope, unless [`Flag::IncludesScope`] is set.
+/// omit the labels of the scope, unless [`Flag::IncludesScope`] is set. Each variant has room for
+/// [`Registration::memberships`] in what would be padding.
 #[derive(Debug)]
 enum Content {
     /// One series. The registration owns its slots. For `notifies_scope`, see
     /// [`Registration::notify_scope_of_drops`].
-    Series { slot: u32, notifies_scope: AtomicBool, labels: Labels },
+    Series { slot: u32, memberships: AtomicU16, notifies_scope: AtomicBool, labels: Labels },
     /// Any other case. It is boxed to keep the common case small.
-    Rare { slot: u32, content: Box<RareContent> },
+    Rare { slot: u32, memberships: AtomicU16, content: Box<RareContent> },
 }
 
 /// A property of a [`Registration`]. A flag is never cleared.
@@ -59,8 +60,8 @@ pub(super) enum Flag {
     /// The series cannot be unregistered, because a `static` handle records in it or because it is
     /// the overflow series of a family.
     Pinned = 2,
-    /// One of this registration's series is a member of a family with dynamic labels.
-    Member = 4,
+    /// A family with dynamic labels has created the series as its member.
+    CreatedByFamily = 4,
     /// The series is a member of a family that did not create it.
     Adopted = 8,
     /// A standalone series has [ended](super::standalone::EndReason) because its metric was
@@ -105,7 +106,8 @@ impl RefUnwindSafe for Registration {}
 
 impl Content {
     fn rare(slot: usize, content: RareContent) -> Content {
-        Content::Rare { slot: slot_to_u32(slot), content: Box::new(content) }
+        let memberships = AtomicU16::new(0);
+        Content::Rare { slot: slot_to_u32(slot), memberships, content: Box::new(content) }
     }
 }
 
@@ -171,6 +173,14 @@ impl Registration {
     fn slot(&self) -> usize {
         let (Content::Series { slot, .. } | Content::Rare { slot, .. }) = self.content;
         slot as usize
+    }
+
+    /// Counts the members of families that hold this registration. A single series has one in each
+    /// of its families. Relaxed: it changes under the registry's lock.
+    pub(super) fn memberships(&self) -> &AtomicU16 {
+        let (Content::Series { memberships, .. } | Content::Rare { memberships, .. }) =
+            &self.content;
+        memberships
     }
 
     fn rare_content(&self) -> Option<&RareContent> {
@@ -342,6 +352,7 @@ impl SlotGuard {
             }
             [single] => Content::Series {
                 slot: slot_to_u32(range.slot),
+                memberships: AtomicU16::new(0),
                 notifies_scope: AtomicBool::new(false),
                 labels: single.clone(),
             },
@@ -473,14 +484,9 @@ impl SlotGuard {
     }
 
     /// Like [`SlotGuard::has_other_holders`], without the timers.
-    pub(super) fn has_other_handles(&self) -> bool {
-        self.has_more_handles_than(0)
-    }
-
-    /// Whether there are more than `count` other handles.
-    pub(super) fn has_more_handles_than(&self, count: usize) -> bool {
+    fn has_other_handles(&self) -> bool {
         // Two references are expected: this guard, and the series in the registry.
-        let is_shared = |owner: &SlotGuard| Arc::strong_count(&owner.registration) > 2 + count;
+        let is_shared = |owner: &SlotGuard| Arc::strong_count(&owner.registration) > 2;
         match self.registration.rare_content() {
             Some(RareContent::Owners(owners)) => {
                 Arc::strong_count(&self.registration) > 1 || owners.iter().any(is_shared)

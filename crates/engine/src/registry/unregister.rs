@@ -398,7 +398,7 @@ impl Tables {
             for entry in family.into_iter().flat_map(|family| family.dynamic_families.iter()) {
                 entry.family.remove_members_of(registration);
             }
-        } else if registration.has(Flag::Member) && registration.can_end() {
+        } else if registration.has(Flag::CreatedByFamily) && registration.can_end() {
             let families =
                 registration.scope.iter().flat_map(|scope| self.scopes.families_of(scope));
             for dynamic_family in families.filter(|dynamic_family| dynamic_family.name() == name) {

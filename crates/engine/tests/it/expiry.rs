@@ -550,6 +550,29 @@ fn a_series_of_two_families_ends_when_it_has_expired_in_both() {
 }
 
 #[test]
+fn a_series_of_three_families_ends_when_it_has_left_the_last() {
+    for first in 0..3 {
+        let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
+        let engine = manual_engine_with_clock(&registry, &clock);
+        let keys = [["a", "b", "c"], ["b", "c", "a"], ["c", "a", "b"]];
+        let families = keys.map(|[constant, keys @ ..]| {
+            let calls = registry.metric("calls_total", "Calls.").label(constant, "1");
+            let calls: FamilyOf<Counter, [String; 2]> = calls.keys(keys).family_of().unwrap();
+            calls.at(["1", "1"]).inc();
+            calls
+        });
+        let exported = || {
+            (0..6).map(|_| engine.refresh()).fold(None, |_, now| now.counter("calls_total").ok())
+        };
+        for index in (first..first + 3).map(|index| index % 3) {
+            assert_eq!(exported(), Some(3), "{first}, {index}");
+            families[index].forget(keys[index][1], "1");
+        }
+        assert_eq!(exported(), None, "{first}");
+    }
+}
+
+#[test]
 fn a_gauge_of_two_families_ends_with_the_last_of_them() {
     for step in 0..4 {
         let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));

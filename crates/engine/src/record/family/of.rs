@@ -340,9 +340,9 @@ impl<M: Element, L: Labels> FamilyOf<M, L> {
     /// A stopwatch from a lookup does not keep its series. If the series expires, the stopwatch
     /// creates it again, even if `remove` or `forget` was called for it after the expiry.
     ///
-    /// A series can belong to two families, such as one of a scope and one that has the scope's
-    /// label as a key. Such a series stays until it has expired in both, or both have forgotten it.
-    /// `remove` removes it from both families.
+    /// A series can belong to several families, such as one of a scope and one that has the scope's
+    /// label as a key. Such a series stays until it has expired, or was forgotten, in each.
+    /// `remove` removes it from all of them.
     ///
     /// Has no effect on a registered family, whose next use then logs a warning.
     #[track_caller]

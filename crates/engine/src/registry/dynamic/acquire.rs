@@ -159,6 +159,7 @@ impl Member {
 
 impl Drop for MemberState {
     fn drop(&mut self) {
+        self.registration().memberships().fetch_sub(1, Ordering::Relaxed);
         if self.member.lends_slots() {
             drop_after_lookups(Box::new(self.guard.clone()));
         }

@@ -14,7 +14,6 @@ use super::key::{Packed, key_of};
 use super::{DynamicFamily, Member, MemberList, MemberState, Position, hash_of};
 use crate::logging::{Level, log_message};
 use crate::options::Encoding;
-use crate::registry::registration::Flag;
 use crate::registry::series::Series;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -87,7 +86,7 @@ impl MemberList {
 
     /// Returns the position of the state of `series`, if the series is in this family.
     pub(super) fn position_of(&mut self, series: &Series) -> Option<usize> {
-        if !series.registration.has(Flag::Member) {
+        if series.registration.memberships().load(Ordering::Relaxed) == 0 {
             return None;
         }
         let positions = &mut self.aliases.0.get_or_insert_default().positions;

@@ -2,7 +2,7 @@
 
 use super::format::{Format, with_texts};
 use super::key::{Packed, is_key};
-use super::{DynamicFamily, Member, MemberList, MemberState, Origin, Position, hash_of};
+use super::{DynamicFamily, Member, MemberList, MemberState, Position, hash_of};
 use crate::Kind;
 use crate::limits::MAX_LABEL_VALUE_BYTES;
 use crate::logging::{Level, log_message};
@@ -224,17 +224,10 @@ impl DynamicFamily {
         }
         set_gauge(&guard);
         let (registration, _) = guard.series();
-        let origin = if registration.has(Flag::Member) && registration.labels().len() == 1 {
-            Origin::Guest
-        } else if is_adopted {
-            Origin::Adopted
-        } else {
-            Origin::Own
-        };
-        registration.set(Flag::Member);
         if is_adopted {
             registration.set(Flag::Adopted);
         } else {
+            registration.set(Flag::CreatedByFamily);
             if is_owned_by_handles {
                 registration.notify_scope_of_drops();
             }
@@ -264,7 +257,6 @@ impl DynamicFamily {
             is_owned_by_handles,
             is_forgotten: false,
             has_timers: false,
-            origin,
             was_added_after_overflow: self.overflowed.get().is_some(),
         });
         let MemberList { states, size, .. } = &mut *members;

@@ -6,14 +6,13 @@
 
 use super::key::{Packed, is_key};
 use super::removals::ALL_MEMBERS;
-use super::{DynamicFamily, MemberList, MemberState, Origin, hash_of};
+use super::{DynamicFamily, MemberList, MemberState, hash_of};
 use crate::Kind;
 use crate::registry::contents::ScopeContents;
 use crate::registry::registration::Flag;
 use crate::registry::series_labels::SeriesLabels;
 use crate::registry::unregister::RemovedItems;
 use crate::registry::{Holder, Registration, Tables};
-use std::collections::HashSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -65,19 +64,18 @@ impl DynamicFamily {
         });
     }
 
-    /// Ends the family, and the series that it created and no other family has. A [pinned](DynamicFamily::pin) family only
-    /// loses its members.
+    /// Ends the family and its series, except those that another family has or that were registered
+    /// outside any family. A [pinned](DynamicFamily::pin) family only loses its members.
     pub(in crate::registry) fn end(&self, tables: &mut Tables, removed: &mut RemovedItems) {
         if self.is_rejected || self.has_ended() {
             return;
         }
         let is_pinned = self.is_pinned.load(Ordering::Relaxed);
         self.has_ended.store(!is_pinned, Ordering::Release);
-        let members = self.take_all_members();
-        let own = members.iter().filter(|entry| entry.origin == Origin::Own);
-        let taken_over = self.hand_over(tables, own.clone());
-        for entry in own.filter(|entry| !taken_over.contains(&entry.guard.slot())) {
-            entry.end(tables, removed);
+        for entry in &self.take_all_members() {
+            if entry.registration().has(Flag::CreatedByFamily) && entry.family_count() == 1 {
+                entry.end(tables, removed);
+            }
         }
         if is_pinned {
             return;
@@ -89,31 +87,6 @@ impl DynamicFamily {
         tables.remove_family_if_unused(&self.definition.name);
     }
 
-    /// Gives the series of `members` to the families in which they are guests, and returns the slots
-    /// of those series.
-    fn hand_over<'a>(
-        &self,
-        tables: &Tables,
-        members: impl Iterator<Item = &'a MemberState>,
-    ) -> HashSet<usize> {
-        let shared = members.filter(|entry| entry.guard.registration().has(Flag::Adopted));
-        let shared = HashSet::<usize>::from_iter(shared.map(|entry| entry.guard.slot()));
-        let metric = tables.families.get(self.name()).filter(|_| !shared.is_empty());
-        let mut taken_over = HashSet::new();
-        for other in metric.into_iter().flat_map(|metric| metric.dynamic_families.iter()) {
-            for entry in &mut other.family.lock().states {
-                let slot = entry.guard.slot();
-                if entry.origin == Origin::Guest
-                    && shared.contains(&slot)
-                    && taken_over.insert(slot)
-                {
-                    entry.origin = Origin::Own;
-                }
-            }
-        }
-        taken_over
-    }
-
     /// Drops the members whose series belong to `registration`, which is about to end.
     pub(in crate::registry) fn remove_members_of(&self, registration: &Arc<Registration>) {
         if self.has_digests() {
@@ -122,7 +95,7 @@ impl DynamicFamily {
             let mut members = self.lock();
             for position in (0..members.states.len()).rev() {
                 let entry = &members.states[position];
-                if Arc::ptr_eq(entry.guard.series().0, registration) {
+                if Arc::ptr_eq(entry.registration(), registration) {
                     self.take_at(&mut members, position);
                 }
             }
@@ -220,7 +193,7 @@ impl DynamicFamily {
 impl MemberState {
     /// Ends the series of a member that has left its family.
     pub(super) fn end(&self, tables: &mut Tables, removed: &mut RemovedItems) {
-        let (registration, _) = self.guard.series();
+        let registration = self.registration();
         // A series that was registered outside the family may be a member of other families too.
         // `Tables::end` also removes it from those families.
         if registration.has(Flag::Adopted) {

@@ -10,11 +10,12 @@
 //! it is forgotten, or until it is zero after it has had a guard.
 
 use super::aliases::Aliases;
-use super::{DynamicFamily, MUST_SWEEP, Member, MemberList, MemberState, NO_REMOVALS, Origin};
+use super::{DynamicFamily, MUST_SWEEP, Member, MemberList, MemberState, NO_REMOVALS};
 use crate::Kind;
 use crate::registry::Tables;
 use crate::registry::allocation::is_float;
 use crate::registry::idle::{ExpiryAction, SweepContext};
+use crate::registry::registration::Flag;
 use crate::registry::scan::CHUNK_LEN;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -72,16 +73,19 @@ impl DynamicFamily {
             let mut expired = Vec::new();
             let MemberList { states, aliases, .. } = &mut *members;
             for entry in states[start..end].iter_mut().rev() {
-                // A gauge that was registered outside the family keeps its value until it is
+                // A gauge that was registered outside any family keeps its value until it is
                 // unregistered.
-                if entry.origin == Origin::Adopted && self.definition.kind == Kind::Gauge {
+                if self.definition.kind == Kind::Gauge
+                    && !entry.registration().has(Flag::CreatedByFamily)
+                {
                     continue;
                 }
                 let has_handle = entry.has_handles();
                 if entry.is_owned_by_handles || entry.is_forgotten {
-                    // A series that was registered outside the family notifies its own scope.
+                    // An adopted series notifies its own scope, which may not be the family's.
+                    let registration = entry.registration();
                     let will_notify =
-                        entry.origin == Origin::Own && entry.guard.registration().notifies_scope();
+                        !registration.has(Flag::Adopted) && registration.notifies_scope();
                     all_await_handle_drop &= has_handle && will_notify;
                 }
                 match self.step(entry, aliases, context, has_handle, was_skipped) {
@@ -208,7 +212,7 @@ impl DynamicFamily {
             }
             // The series' slots are freed once both the entry and the series have been dropped.
             let entry = members.remove(position, &self.table);
-            if entry.origin != Origin::Guest {
+            if entry.family_count() == 1 {
                 let (registration, labels) = entry.guard.series();
                 tables.remove(registration, labels);
                 tables.scopes.remove_expired(registration);
