@@ -305,6 +305,11 @@ impl DynamicFamily {
         )
     }
 
+    /// Like [`Self::get`], outside an update. This locks the table.
+    fn find(&self, hash: u64, values: &[Packed<'_>]) -> Option<Arc<Member>> {
+        self.table.find(hash, |member| is_key(&member.key, values))
+    }
+
     /// Like [`Self::get`], but faster for short values whose number is known after inlining.
     #[inline(always)]
     pub(crate) fn get_inlined<'a>(

@@ -5,6 +5,7 @@
 //! compute increases from it.
 
 use super::borrowed_slots::{BorrowedSlots, StandaloneSeries};
+use super::pruning::Pruning;
 use super::registration::Registration;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
@@ -19,8 +20,7 @@ pub(super) struct ResumeState {
     pub(super) discontinuities: u64,
     /// The series that were unregistered and still exist, each with its final state.
     unregistered: BTreeMap<UnregisteredKey, (Weak<dyn StandaloneSeries>, Predecessor)>,
-    /// When `unregistered` reaches this size, the entries of dropped series are removed.
-    prune_at_len: usize,
+    pruning: Pruning<0>,
     /// The registrations that were given a baseline since the last snapshot.
     pub(super) resumed: Vec<Weak<Registration>>,
 }
@@ -80,10 +80,9 @@ impl ResumeState {
         borrowed: &BorrowedSlots,
         last: Predecessor,
     ) {
-        if self.unregistered.len() >= self.prune_at_len {
-            self.unregistered.retain(|_, (series, _)| series.strong_count() > 0);
-            self.prune_at_len = 2 * self.unregistered.len() + 1;
-        }
+        self.pruning.run_if_due(&mut self.unregistered, |unregistered| {
+            unregistered.retain(|_, (series, _)| series.strong_count() > 0);
+        });
         let series = Arc::downgrade(borrowed.series());
         self.unregistered.insert(unregistered_key(registration, borrowed), (series, last));
     }

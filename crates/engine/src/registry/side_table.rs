@@ -1,6 +1,7 @@
 //! Data that only a few registrations have, and that is therefore stored outside of them.
 
 use super::Registration;
+use super::pruning::Pruning;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
@@ -8,21 +9,20 @@ use std::sync::{Arc, Weak};
 #[derive(Debug)]
 pub(super) struct Notes<T> {
     notes: BTreeMap<u64, (Weak<Registration>, T)>,
-    /// At this size, the notes of dropped registrations are removed.
-    prune_at_len: usize,
+    pruning: Pruning<0>,
 }
 
 impl<T> Default for Notes<T> {
     fn default() -> Self {
-        Notes { notes: BTreeMap::new(), prune_at_len: 0 }
+        Notes { notes: BTreeMap::new(), pruning: Pruning::new() }
     }
 }
 
 impl<T> Notes<T> {
     pub(super) fn insert(&mut self, registration: &Arc<Registration>, note: T) {
-        if self.notes.len() >= self.prune_at_len {
-            self.retain(|_| true);
-        }
+        self.pruning.run_if_due(&mut self.notes, |notes| {
+            notes.retain(|_, (registration, _)| registration.strong_count() > 0);
+        });
         self.notes.insert(registration.serial_number(), (Arc::downgrade(registration), note));
     }
 
@@ -41,6 +41,5 @@ impl<T> Notes<T> {
     /// Removes the notes that `keep` rejects, and those of dropped registrations.
     pub(super) fn retain(&mut self, mut keep: impl FnMut(&mut T) -> bool) {
         self.notes.retain(|_, (registration, note)| registration.strong_count() > 0 && keep(note));
-        self.prune_at_len = 2 * self.notes.len() + 1;
     }
 }

@@ -4,7 +4,6 @@
 //! A family's only label is its key. Any other is indexed from the first search for it in a large
 //! family, so other families pay nothing.
 
-use super::key::is_key;
 use super::{DynamicFamily, Member, MemberList, MemberState, hash_of};
 use foldhash::fast::RandomState;
 use std::collections::BTreeMap;
@@ -59,7 +58,7 @@ impl DynamicFamily {
             return members.search(label, value);
         }
         let key = Vec::from_iter(self.encoding(0).parse(value));
-        let member = self.table.find(hash_of(&key), |member| is_key(&member.key, &key));
+        let member = self.find(hash_of(&key), &key);
         Vec::from_iter(member.map(|member| member.position.get()))
     }
 }

@@ -1,7 +1,7 @@
 //! Adds members (series) to a family with dynamic labels.
 
 use super::format::{Format, with_texts};
-use super::key::{Packed, is_key};
+use super::key::Packed;
 use super::{DynamicFamily, Member, MemberList, MemberState, Position, hash_of};
 use crate::Kind;
 use crate::limits::MAX_LABEL_VALUE_BYTES;
@@ -146,7 +146,7 @@ impl DynamicFamily {
         }
 
         let hash = hash_of(values);
-        if let Some(member) = self.table.find(hash, |member| is_key(&member.key, values)) {
+        if let Some(member) = self.find(hash, values) {
             let entry = &mut members.states[member.position.get()];
             entry.postpone_removal();
             if creates_handle {

@@ -29,6 +29,7 @@ use crate::registry::allocation::Allocation;
 use crate::registry::registration::Flag;
 use crate::registry::series_labels::SeriesLabels;
 use crate::registry::{RegistryInner, SlotGuard, Tables};
+use std::cell::LazyCell;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -381,7 +382,7 @@ impl DynamicFamily {
             return;
         };
         let members = self.lock();
-        let all = overflowed.series.to_vec();
+        let all = LazyCell::new(|| overflowed.series.to_vec());
         for entry in members.states.iter().filter(|entry| entry.was_added_after_overflow) {
             let slot = entry.guard.slot();
             if value_of(cutter, slot) >= 0

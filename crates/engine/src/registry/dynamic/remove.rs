@@ -4,7 +4,7 @@
 //! [ends](crate::registry::unregister) like any other series. The next snapshot waits for any
 //! update that has already found the member, so the series' final value includes that update.
 
-use super::key::{Packed, is_key};
+use super::key::Packed;
 use super::removals::ALL_MEMBERS;
 use super::{DynamicFamily, MemberList, MemberState, hash_of};
 use crate::Kind;
@@ -160,7 +160,7 @@ impl DynamicFamily {
     /// Removes and returns the member whose label values are `values`, without ending its series.
     fn take_member(&self, values: &[Packed<'_>]) -> Option<MemberState> {
         let mut members = self.lock();
-        let member = self.table.find(hash_of(values), |member| is_key(&member.key, values))?;
+        let member = self.find(hash_of(values), values)?;
         Some(self.take_at(&mut members, member.position.get()))
     }
 
