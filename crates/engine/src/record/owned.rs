@@ -7,6 +7,7 @@ use super::histogram::HistogramRef;
 use super::target::{Change, Record, Storage, update_at};
 use crate::registry::SlotGuard;
 use crate::registry::allocation::Place;
+use crate::registry::dynamic::RefusedGuard;
 use tachometer_kernel::refs::{Slot, SlotRef};
 use tachometer_kernel::slots::{DISCARD_SLOT, SINK};
 use tachometer_model::durations::DurationScale;
@@ -29,6 +30,8 @@ pub(super) enum Hold {
     Local { _reference: SlotRef },
     /// A reference that all threads count together, if the thread cannot count its own.
     Shared { _guard: SlotGuard },
+    /// A full family of gauges had no series for the guard.
+    Refused { _guard: RefusedGuard },
 }
 
 /// Returns the slot that a reference to the series at `place` names.
@@ -48,6 +51,12 @@ impl OwnedSeries {
             _ => (DISCARD_SLOT, Storage::Hdr(DurationScale::NANOSECONDS)),
         };
         OwnedSeries::new(Place::of(slot as u32), storage, None)
+    }
+
+    /// Returns a gauge whose updates are not exported, for a refused guard.
+    pub(super) fn refused(guard: RefusedGuard) -> OwnedSeries {
+        let hold = Hold::Refused { _guard: guard };
+        OwnedSeries { place: Place::of(SINK as u32), storage: Storage::Scalar, hold }
     }
 
     #[inline(always)]

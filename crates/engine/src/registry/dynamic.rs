@@ -18,6 +18,7 @@ mod insert;
 pub(crate) mod key;
 mod lost_changes;
 mod overflow;
+mod refused_guards;
 mod register;
 mod removals;
 mod remove;
@@ -29,6 +30,7 @@ pub(crate) use format::{Format, may_add_series};
 pub(crate) use insert::Purpose;
 pub(super) use key::RecentKeys;
 pub(crate) use key::hash_of;
+pub(crate) use refused_guards::RefusedGuard;
 
 use super::allocation::{Place, is_float};
 use super::idle::IdleState;

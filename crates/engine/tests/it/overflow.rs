@@ -234,9 +234,32 @@ fn the_default_limit_bounds_the_bytes_of_label_values() {
 fn a_family_with_a_huge_limit_overflows_in_little_memory() {
     let registry = Registry::new();
     let engine = manual_engine(&registry);
-    let open = registry.metric("open", "Open files.").limit(usize::MAX);
-    let open: FamilyOf<UpDownCounter, [String; 1]> = open.keys(["path"]).family_of().unwrap();
-    let too_long = "x".repeat(1 << 20);
-    open.at([too_long.as_str()]).inc();
-    assert_eq!(engine.refresh().gauge_with("open", &[("overflow", "true")]), Ok(1.0));
+    let open: FamilyOf<UpDownCounter, [String; 2]> =
+        by_tenant(&registry, "m", usize::MAX).family_of().unwrap();
+    let too_long = "x".repeat(MAX_LABEL_VALUE_BYTES + 1);
+    open.at([too_long.as_str(), "no"]).inc();
+    assert_eq!(lines(&engine), [r#"m{overflow="true"} 1"#]);
+}
+
+#[test]
+fn a_gauge_gets_no_series_while_it_has_a_refused_guard() {
+    run_isolated(|| {
+        let registry = Registry::new();
+        let engine = manual_engine(&registry);
+        let metric = registry.metric("open", "Help.").keys(["id"]).limit(1);
+        let open: FamilyOf<IntGauge, u32> = metric.family_of().unwrap();
+        open.at(0).set(7);
+        let first = open.at(1).track(1);
+        open.remove(0);
+        engine.refresh();
+        let second = open.at(1).track(1);
+        assert_eq!(lines(&engine), [""; 0]);
+        drop(first);
+        open.at(1).inc();
+        assert_eq!(lines(&engine), [""; 0]);
+        open.at(1).dec();
+        drop(second);
+        let _third = open.at(1).track(1);
+        assert_eq!(lines(&engine), [r#"open{id="1"} 1"#]);
+    });
 }

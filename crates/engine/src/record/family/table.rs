@@ -128,7 +128,11 @@ impl SeriesTable {
     #[cold]
     #[inline(never)]
     pub(super) fn own(&self, hash: u64, values: &[Packed<'_>], format: Format<'_>) -> OwnedSeries {
-        let guard = self.family.acquire_slowly(hash, values, format, Purpose::Reference);
+        let family = &*self.family;
+        let guard = family.acquire_slowly(hash, values, format, Purpose::Reference);
+        if family.refuses(Purpose::Reference) && family.is_overflow(&guard) {
+            return OwnedSeries::refused(family.refuse_guard(hash));
+        }
         OwnedSeries::new(guard.place(), self.storage(), Some(&guard))
     }
 }

@@ -217,8 +217,8 @@ impl DynamicFamily {
 
         // Clear the flag, which may still be set from a time when the process had no free slots.
         self.is_full.store(false, Ordering::Relaxed);
-        // A handle or a guard cannot be refused, because the caller may be about to set the gauge.
-        if !is_adopted && self.lost_changes().is_some_and(|changes| !changes.is_settled(hash)) {
+        // Refused changes do not keep a handle or a guard from its series, which may be set later.
+        if !is_adopted && self.is_unknown(hash) {
             let change = GaugeChange::Set(f64::NAN.to_bits());
             apply(Update::Gauge { slot: guard.slot() as u32, change });
         }

@@ -14,7 +14,8 @@
 //! then have an increment in an overflow series, and the matching decrement in the new series.
 //! [`DynamicFamily::balance`] moves such increments to the label value's own series during each
 //! snapshot. A gauge's refused changes are gone, so its label values
-//! [get a series](DynamicFamily::has_lost_changes) only once those cancel out, or the gauge is set.
+//! [get a series](DynamicFamily::has_lost_changes) only once those cancel out and its
+//! [refused guards](super::refused_guards) are dropped, or the gauge is set.
 
 use super::bloom_filter::BloomFilter;
 use super::format::{Format, with_texts};
@@ -97,8 +98,17 @@ impl DynamicFamily {
     /// Whether an update for `purpose` is refused although there may be room, because it changes a
     /// gauge whose earlier changes were refused. The gauge would be wrong by their sum.
     pub(super) fn has_lost_changes(&self, hash: u64, purpose: Purpose) -> bool {
-        matches!(purpose, Purpose::Add(_))
-            && self.lost_changes().is_some_and(|changes| !changes.is_settled(hash))
+        match purpose {
+            Purpose::Add(_) => self.is_unknown(hash),
+            Purpose::Reference => self.has_refused_guards(hash),
+            _ => false,
+        }
+    }
+
+    /// Whether the gauge with `hash`, which has no series, may differ from zero.
+    pub(super) fn is_unknown(&self, hash: u64) -> bool {
+        self.lost_changes().is_some_and(|changes| !changes.is_settled(hash))
+            || self.has_refused_guards(hash)
     }
 
     pub(super) fn lost_changes(&self) -> Option<&LostChanges> {
