@@ -37,9 +37,4 @@ impl<T> Notes<T> {
     pub(super) fn iter(&self) -> impl Iterator<Item = (u64, &T)> {
         self.notes.iter().map(|(serial_number, (_, note))| (*serial_number, note))
     }
-
-    /// Removes the notes that `keep` rejects, and those of dropped registrations.
-    pub(super) fn retain(&mut self, mut keep: impl FnMut(&mut T) -> bool) {
-        self.notes.retain(|_, (registration, note)| registration.strong_count() > 0 && keep(note));
-    }
 }
