@@ -61,8 +61,8 @@
 //! Connection failures, timeouts, malformed responses, the statuses 408, 429 and 5xx, and failed
 //! log writes are retried with exponential backoff and jitter, or after the delay in `Retry-After`.
 //! The statuses 401 and 403 are retried if credentials come from a file. After ten attempts with a
-//! 5xx other than 502, 503 and 504, the next notification is tried. If that is accepted, the first
-//! counts as refused.
+//! 5xx other than 502, 503 and 504, each retry also tries a later notification, one further back
+//! each time. If that is accepted, those before it count as refused.
 //!
 //! Any other 3xx or 4xx response is a refusal: the notification is dropped, but its alerts are sent
 //! again for as long as they fire and are not accepted. A webhook gets them after the longest retry

@@ -8,7 +8,7 @@
 //!   has written the others, so every batch must get its turn.
 //! - After a 500, a later batch is tried once, without a backoff. Only if that is accepted are the
 //!   ones before it dropped, so an outage loses nothing unless it ends between those two attempts.
-//!   Each such trial reaches one batch further, and after [`MAX_OVERTAKEN`] the trials begin anew.
+//!   Each such trial reaches one batch further, and after the last one the trials begin anew.
 //!
 //! The count belongs to the endpoint. If it began anew with each batch, a fault in every snapshot
 //! would let the queue fall behind for good.
@@ -21,9 +21,6 @@ const MAX_DECLINED_ATTEMPTS: u32 = 10;
 /// The number of batches in a row that must be accepted before declined attempts are forgotten. It
 /// is more than the requests of one snapshot, of which the same one may be declined each time.
 const ACCEPTED_TO_FORGET: u32 = 100;
-/// The most batches that a trial passes over. A store that has accepted a batch refuses all earlier
-/// ones as out of order, so this is also the most that the end of an outage can cost.
-const MAX_OVERTAKEN: usize = 8;
 
 /// Decides when the first batch of one queue gives way.
 #[derive(Debug, Default)]
@@ -98,8 +95,7 @@ impl Patience {
             return Outcome::Dropped { reason, message: format!("{message}; {advice}") };
         }
         self.next = Attempt::Trial;
-        let can_reach_further = self.overtaken < waiting.min(MAX_OVERTAKEN);
-        self.overtaken = if can_reach_further { self.overtaken + 1 } else { 1 };
+        self.overtaken = if self.overtaken < waiting { self.overtaken + 1 } else { 1 };
         Outcome::Overtaken { message: message.to_owned(), count: self.overtaken }
     }
 }
@@ -124,9 +120,9 @@ mod tests {
     }
 
     #[test]
-    fn trials_reach_one_batch_further_each_time_up_to_the_limit() {
+    fn trials_reach_one_batch_further_each_time_up_to_the_last() {
         for (waiting, expected) in
-            [(2, [1, 2, 1, 2, 1, 2, 1, 2, 1]), (99, [1, 2, 3, 4, 5, 6, 7, 8, 1])]
+            [(2, [1, 2, 1, 2, 1, 2, 1, 2, 1]), (99, [1, 2, 3, 4, 5, 6, 7, 8, 9])]
         {
             let mut patience = Patience::default();
             let counts = (0..100).filter_map(|_| {

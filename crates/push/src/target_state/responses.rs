@@ -13,6 +13,10 @@ use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_net::delivery::{Content, Outcome, Reason};
 use tachometer_support::input::text::truncate;
 
+/// The most payloads that a trial passes over. A store that has accepted a payload refuses all
+/// earlier ones as out of order, so this is also the most that the end of an outage can cost.
+const MAX_OVERTAKEN: usize = 8;
+
 impl TargetState {
     /// Updates the spool and the status after an attempt has ended, and returns its outcome.
     pub(crate) fn finish_attempt(&mut self, attempt: Attempt) -> Outcome {
@@ -62,7 +66,7 @@ impl TargetState {
         // After a 429, a delta would be dropped without a trial, and its increases with it.
         let is_throttled_delta = self.target.protocol.waits()
             && matches!(outcome, Outcome::Failed { reason: Reason::Throttled, .. });
-        let waiting = if is_throttled_delta { 0 } else { self.rival_count() };
+        let waiting = if is_throttled_delta { 0 } else { self.rival_count().min(MAX_OVERTAKEN) };
         let outcome = self.patience.review(outcome, waiting);
         self.reporter.report(&outcome, 1);
         match outcome {

@@ -196,10 +196,11 @@ fn several_alerts_that_break_the_server_do_not_hold_back_the_others() {
     let url = format!("http://{}", alertmanager.server.address);
     let notifier = node.notifier().handler("am", Alertmanager::new([url]).retry(SHORT, SHORT));
     let notifier = notifier.start().unwrap();
-    node.step(&notifier, &["bad1", "bad2", "bad3", "c", "d"]);
+    let bad = Vec::from_iter((0..12).map(|number| format!("bad{number}")));
+    node.step(&notifier, &Vec::from_iter(bad.iter().map(String::as_str).chain(["c", "d"])));
     wait_until("the other alerts", || notifier.status()[0].waiting == 0);
     assert_eq!(alertmanager.accepted(), ["c", "d"]);
-    assert_eq!(notifier.status()[0].dropped, 3);
+    assert_eq!(notifier.status()[0].dropped, 12);
 }
 
 #[test]
