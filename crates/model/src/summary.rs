@@ -63,6 +63,13 @@ impl SummarySettings {
         SummarySettings { window, ..self }
     }
 
+    /// Like `==`, but a quantile that is NaN equals itself.
+    fn is_identical_to(&self, other: &Self) -> bool {
+        let SummarySettings { quantiles, window, is_like_exporter } = self;
+        (*window, *is_like_exporter) == (other.window, other.is_like_exporter)
+            && quantiles.iter().map(|q| q.to_bits()).eq(other.quantiles.iter().map(|q| q.to_bits()))
+    }
+
     fn has_valid_quantiles(&self) -> bool {
         let quantiles = &self.quantiles;
         let is_valid = |(index, q)| (0.0..=1.0).contains(q) && !quantiles[..index].contains(q);
@@ -91,18 +98,11 @@ pub fn check_summary(settings: &SummarySettings) -> Result<(), Error> {
 }
 
 /// Returns the [`Buckets::Summary`] of `settings`. Equal settings are stored once, and never freed.
-///
-/// Invalid settings are not stored. Others with the same mistake stand for them, so that
-/// registration returns the same error.
 pub fn summary_buckets(settings: SummarySettings) -> Buckets {
     static ALL: ForkLock<Vec<&'static SummarySettings>> = ForkLock::new(Vec::new());
-    let settings = match check_summary(&settings) {
-        Ok(()) => settings,
-        Err(_) if settings.has_valid_quantiles() => SummarySettings::new().window(Duration::ZERO),
-        Err(_) => SummarySettings::new().quantiles(&[]),
-    };
     let mut all = ALL.lock();
-    Buckets::Summary(all.iter().copied().find(|known| **known == settings).unwrap_or_else(|| {
+    let known = all.iter().copied().find(|known| known.is_identical_to(&settings));
+    Buckets::Summary(known.unwrap_or_else(|| {
         let new = &*Box::leak(Box::new(settings));
         all.push(new);
         new
