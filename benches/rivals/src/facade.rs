@@ -3,12 +3,13 @@
 
 use std::time::Duration;
 
-use ::metrics::{Counter, Gauge, Histogram, counter, gauge, histogram, with_local_recorder};
+use ::metrics::{Counter, Histogram, counter, gauge, histogram, with_local_recorder};
 use ::tachometer::facade::metrics::{PrometheusCompat, Recorder};
 use ::tachometer::{Engine, ManualClock, Registry};
 
+use crate::metrics::{Backend, InApplication};
 use crate::tachometer::observations;
-use crate::workloads::application::{Group, Library, Register, Tachometer, register};
+use crate::workloads::application::{Library as _, Register, Tachometer, register};
 use crate::workloads::input::bounds_seconds;
 use crate::workloads::{Recording, Rival, Source};
 
@@ -117,21 +118,17 @@ impl Rival for Facade {
     }
 
     fn application(&self) -> Option<Register> {
-        Some(register::<InApplication>)
+        Some(register::<InApplication<Adapter>>)
     }
 }
 
 /// The adapter in the application workload, where the engine takes snapshots on its own thread.
-struct InApplication {
+struct Adapter {
     tachometer: Tachometer,
     recorder: Recorder,
 }
 
-impl Library for InApplication {
-    type Counter = Counter;
-    type Histogram = Histogram;
-    type Gauge = Gauge;
-
+impl Backend for Adapter {
     fn start() -> Self {
         let tachometer = Tachometer::start();
         Self {
@@ -140,43 +137,11 @@ impl Library for InApplication {
         }
     }
 
-    fn counter(&self, group: usize, index: usize) -> Self::Counter {
-        with_local_recorder(
-            &self.recorder,
-            || counter!(format!("c{index}_total"), "group" => group.to_string()),
-        )
+    fn recorder(&self) -> &dyn ::metrics::Recorder {
+        &self.recorder
     }
 
-    fn histogram(&self, group: usize, index: usize) -> Self::Histogram {
-        with_local_recorder(
-            &self.recorder,
-            || histogram!(format!("h{index}_seconds"), "group" => group.to_string()),
-        )
-    }
-
-    fn gauge(&self, group: usize, index: usize) -> Self::Gauge {
-        with_local_recorder(
-            &self.recorder,
-            || gauge!(format!("g{index}"), "group" => group.to_string()),
-        )
-    }
-
-    #[inline]
-    fn inc(counter: &mut Self::Counter) {
-        counter.increment(1);
-    }
-
-    #[inline]
-    fn record(histogram: &mut Self::Histogram, ns: u64) {
-        histogram.record(ns as f64 * 1e-9);
-    }
-
-    #[inline]
-    fn set(gauge: &mut Self::Gauge, value: u64) {
-        gauge.set(value as f64);
-    }
-
-    fn observations(&self, _: &[Group<Self>]) -> u64 {
+    fn observations(&self) -> u64 {
         self.tachometer.observations_in(|index| format!("h{index}_seconds"))
     }
 }

@@ -12,7 +12,7 @@
 
 use std::sync::OnceLock;
 
-use metrics::{Counter, Gauge, Histogram, counter, gauge, histogram, with_local_recorder};
+use metrics::{Counter, Gauge, Histogram, Recorder, counter, gauge, histogram, with_local_recorder};
 use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle, PrometheusRecorder};
 
 use crate::workloads::application::{Group, Library, Register, register};
@@ -141,7 +141,7 @@ impl Rival for Metrics {
     }
 
     fn application(&self) -> Option<Register> {
-        Some(register::<InApplication>)
+        Some(register::<InApplication<PrometheusRecorder>>)
     }
 }
 
@@ -165,39 +165,62 @@ fn scrape(recorder: PrometheusRecorder, update: impl Fn(usize, usize, u64) + 'st
     }
 }
 
-/// The crate in the application workload. The exporter runs its upkeep every five seconds, and a
-/// measurement ends after four. The pending samples therefore show up as memory use, and the
-/// upkeep's CPU time is not measured.
-struct InApplication {
-    recorder: PrometheusRecorder,
+/// A recorder in the application workload, with whatever reads it.
+pub trait Backend: 'static {
+    /// Creates the recorder and starts any background threads.
+    fn start() -> Self;
+
+    fn recorder(&self) -> &dyn Recorder;
+
+    /// Returns the number of values that a reader sees in all histograms.
+    fn observations(&self) -> u64;
 }
 
-impl Library for InApplication {
+/// The exporter runs its upkeep every five seconds, and a measurement ends after four. The pending
+/// samples therefore show up as memory use, and the upkeep's CPU time is not measured.
+impl Backend for PrometheusRecorder {
+    fn start() -> Self {
+        recorder()
+    }
+
+    fn recorder(&self) -> &dyn Recorder {
+        self
+    }
+
+    fn observations(&self) -> u64 {
+        exposition::sum_of(&self.handle().render(), "_count")
+    }
+}
+
+/// The crate's macros and handles in the application workload.
+pub struct InApplication<B>(B);
+
+impl<B: Backend> Library for InApplication<B> {
     type Counter = Counter;
     type Histogram = Histogram;
     type Gauge = Gauge;
 
     fn start() -> Self {
-        Self { recorder: recorder() }
+        Self(B::start())
     }
 
     fn counter(&self, group: usize, index: usize) -> Self::Counter {
         with_local_recorder(
-            &self.recorder,
+            self.0.recorder(),
             || counter!(format!("c{index}_total"), "group" => group.to_string()),
         )
     }
 
     fn histogram(&self, group: usize, index: usize) -> Self::Histogram {
         with_local_recorder(
-            &self.recorder,
+            self.0.recorder(),
             || histogram!(format!("h{index}_seconds"), "group" => group.to_string()),
         )
     }
 
     fn gauge(&self, group: usize, index: usize) -> Self::Gauge {
         with_local_recorder(
-            &self.recorder,
+            self.0.recorder(),
             || gauge!(format!("g{index}"), "group" => group.to_string()),
         )
     }
@@ -218,6 +241,6 @@ impl Library for InApplication {
     }
 
     fn observations(&self, _: &[Group<Self>]) -> u64 {
-        exposition::sum_of(&self.recorder.handle().render(), "_count")
+        self.0.observations()
     }
 }
