@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use tachometer::config::{AlertConfig, Span};
+use tachometer::rules::recipes::ConsensusKind;
 use tachometer::rules::{Group, RuleFile};
 use tachometer::{ManualClock, Monitor, Registry, catalogue, generate};
 use tachometer_alerting::built_in::{Scraper, fix_roles, roster_rules};
@@ -15,6 +16,8 @@ use test_support::push::fake::FakeServer;
 use crate::common::command::{output, tacho};
 
 const MAX_BYTES: usize = 1_500;
+/// The limit for a threshold's alert that joins the conditions of HotStuff-2 and Raft.
+const MAX_JOINED_BYTES: usize = 2_200;
 
 /// The longest latency needs the longest guards.
 const MORE_NODE_LABELS: &str = "--expected-latency 59999ms --label-role datacenter=node \
@@ -32,18 +35,36 @@ fn generated(line: &str) -> Vec<String> {
     paths.map(|path| fs::read_to_string(path).expect(path)).collect()
 }
 
-/// Returns the name and the expression of each rule.
-fn all_rules() -> Vec<(String, String)> {
+/// Returns `config` with all of its thresholds set, and with times that need guards.
+fn with_guards(mut config: AlertConfig) -> AlertConfig {
+    let long = Some(Span::from_secs(90));
+    config.max_block_time = long;
+    config.network_latency = long;
+    config.min_throughput = Some(1.0);
+    config
+}
+
+/// Returns the name and the expression of each rule in `files`.
+fn rules_in(files: &[RuleFile]) -> Vec<(String, String)> {
+    let rules = files.iter().flat_map(RuleFile::groups).flat_map(Group::rules);
+    rules.map(|rule| (rule.name().to_owned(), rule.query().text().to_owned())).collect()
+}
+
+/// Returns the rules of thresholds that apply to both protocols, as they do by default.
+fn joined_rules() -> Vec<(String, String)> {
+    let mut config = with_guards(AlertConfig::hotstuff2());
+    config.consensus = ConsensusKind::Any;
+    rules_in(&[config.rules().expect("valid thresholds")])
+}
+
+/// Returns all other rules.
+fn single_rules() -> Vec<(String, String)> {
     let mut files = generate::rules(&catalogue::declarations()).expect("valid bundles");
     for scraper in [Scraper::Prometheus, Scraper::Fleet] {
         files.push(roster_rules(scraper, Duration::from_secs(25)));
     }
     fix_roles(&mut files, &[("datacenter".to_owned(), "cluster".to_owned())].into());
-    for mut config in [AlertConfig::raft(), AlertConfig::hotstuff2()] {
-        let long = Some(Span::from_secs(90));
-        config.max_block_time = long;
-        config.network_latency = long;
-        config.min_throughput = Some(1.0);
+    for config in [AlertConfig::raft(), AlertConfig::hotstuff2()].map(with_guards) {
         config.move_limits(&mut files);
         files.push(config.rules().expect("valid thresholds"));
     }
@@ -55,15 +76,16 @@ fn all_rules() -> Vec<(String, String)> {
         }
     }
     files.extend(texts.iter().map(|text| RuleFile::parse("rules.yml", text).expect(text)));
-    let rules = files.iter().flat_map(RuleFile::groups).flat_map(Group::rules);
-    rules.map(|rule| (rule.name().to_owned(), rule.query().text().to_owned())).collect()
+    rules_in(&files)
 }
 
 #[test]
 #[ignore = "slow"]
 fn no_rule_is_too_long() {
-    let lengths = all_rules().into_iter().map(|(name, expression)| (name, expression.len()));
-    assert_eq!(Vec::from_iter(lengths.filter(|(_, bytes)| *bytes > MAX_BYTES)), []);
+    for (rules, max_bytes) in [(single_rules(), MAX_BYTES), (joined_rules(), MAX_JOINED_BYTES)] {
+        let lengths = rules.into_iter().map(|(name, expression)| (name, expression.len()));
+        assert_eq!(Vec::from_iter(lengths.filter(|(_, bytes)| *bytes > max_bytes)), []);
+    }
 }
 
 fn collect_queries<'a>(value: &'a Value, queries: &mut Vec<&'a str>) {
@@ -89,7 +111,8 @@ fn no_query_of_a_dashboard_is_too_long() {
 #[test]
 #[ignore = "slow"]
 fn the_link_of_the_longest_rule_opens() {
-    let expressions = all_rules().into_iter().map(|(_, expression)| expression);
+    let expressions =
+        single_rules().into_iter().chain(joined_rules()).map(|(_, expression)| expression);
     let longest = expressions.max_by_key(String::len).expect("a rule");
     let rule = json!({ "alert": "Longest", "expr": format!("{longest} or vector(1)") });
     let rules = json!({ "groups": [{ "name": "links", "rules": [rule] }] }).to_string();
