@@ -22,12 +22,6 @@
 
 #![deny(unsafe_code)]
 #![warn(missing_docs)]
-// The modules of these features call some 35 private items of the lower layers. A `cfg` on each item
-// would save no build time, because the compiler generates no code for an unused one.
-#![cfg_attr(
-    not(all(feature = "derive", feature = "standalone", feature = "sums")),
-    allow(dead_code)
-)]
 
 pub mod adapter;
 mod aggregate;

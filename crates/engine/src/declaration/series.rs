@@ -416,14 +416,17 @@ impl Series {
         self.0.low_is_worse
     }
 
+    #[cfg(feature = "sums")]
     pub(crate) fn is_ranking(&self) -> bool {
         self.0.ranks
     }
 
+    #[cfg(feature = "sums")]
     pub(crate) fn is_itemized(&self) -> bool {
         self.0.itemized
     }
 
+    #[cfg(feature = "sums")]
     pub(crate) fn itemizing_limit(&self) -> Option<f64> {
         self.0.itemizes_above
     }

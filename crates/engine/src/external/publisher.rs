@@ -84,6 +84,7 @@ impl Publisher {
     }
 
     /// Like [`Publisher::new`], for a caller that omits a series only when it has ended.
+    #[cfg(feature = "standalone")]
     #[inline]
     pub(crate) fn without_gaps(registry: &Registry) -> Publisher {
         Publisher::of(Collected::new(registry), registry)

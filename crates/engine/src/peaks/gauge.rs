@@ -7,12 +7,15 @@
 //! The current value is one atomic word that publishes no other data, so all accesses to it are
 //! relaxed.
 
+#[cfg(feature = "derive")]
+use crate::WeakRegistry;
 use crate::recent::RecentMax;
 use crate::record::builder::register_slot;
 use crate::registry::companions::peak_help;
 use crate::registry::expiry::add_sweeper;
 use crate::registry::idle::{Sweep, SweepContext};
-use crate::{Error, Histogram, Kind, MetricBuilder, Precision, Registry, WeakRegistry};
+use crate::{Error, Histogram, Kind, MetricBuilder, Precision, Registry};
+#[cfg(feature = "derive")]
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
@@ -50,7 +53,7 @@ use tachometer_support::sync::ForkLock;
 pub struct PeakGauge(
     pub(super) Arc<Inner>,
     /// The owner of the struct that has the gauge as a field.
-    #[cfg_attr(not(feature = "derive"), allow(dead_code))]
+    #[cfg(feature = "derive")]
     pub(super) Option<Arc<crate::registry::Holder>>,
 );
 
@@ -64,6 +67,7 @@ pub(super) struct Inner {
     /// The private registry that owns `values`. No engine reads it.
     _registry: Registry,
     /// The scope that has the gauge's series, and the gauge's name.
+    #[cfg(feature = "derive")]
     pub(super) origin: AssertUnwindSafe<(WeakRegistry, String)>,
 }
 
@@ -180,9 +184,17 @@ impl MetricBuilder<'_> {
         let sweeper = Arc::downgrade(&tracker);
         add_sweeper(self.registry, sweeper);
         let values = values.into_handle().expect("registered as a histogram");
+        #[cfg(feature = "derive")]
         let origin = AssertUnwindSafe((self.registry.downgrade(), self.name.clone()));
         let gauge = PeakGauge(
-            Arc::new(Inner { tracker, values, _registry: private_registry, origin }),
+            Arc::new(Inner {
+                tracker,
+                values,
+                _registry: private_registry,
+                #[cfg(feature = "derive")]
+                origin,
+            }),
+            #[cfg(feature = "derive")]
             None,
         );
 

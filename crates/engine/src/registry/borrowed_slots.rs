@@ -13,11 +13,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 use tachometer_kernel::cut::Cutter;
 use tachometer_kernel::sync::reentrancy::{BusyMutexGuard, lock};
-use tachometer_model::layout::{Predecessor, ValueSource};
+use tachometer_model::layout::Predecessor;
+#[cfg(feature = "standalone")]
+use tachometer_model::layout::ValueSource;
 
 /// A series that owns its slots and lends them to registries.
 pub(crate) trait StandaloneSeries: Any + Debug + Send + Sync {
     /// Returns where snapshots find the value. The caller holds the registry's lock.
+    #[cfg(feature = "standalone")]
     fn source(&self) -> ValueSource;
 
     /// Whether the series is a counter whose slot holds the bits of an `f64`.
@@ -49,9 +52,11 @@ pub(super) struct State {
     /// Whether the series has ended but must be kept until a snapshot has included it.
     pub(super) is_deferred: bool,
     /// Whether the series is an integer counter that snapshots report as a float counter.
+    #[cfg(feature = "standalone")]
     pub(super) is_widened: bool,
     /// How many times the series was included in the registry, minus one. The series is registered
     /// only once, and ends when its last inclusion is removed.
+    #[cfg(feature = "standalone")]
     pub(super) extra_inclusions: u32,
     /// The registration ID that the series was given when it last [restarted](super::resume), or
     /// stopped waiting for its labels.
@@ -61,6 +66,7 @@ pub(super) struct State {
 }
 
 impl BorrowedSlots {
+    #[cfg(feature = "standalone")]
     pub(crate) fn new(series: Arc<dyn StandaloneSeries>, refused: &Arc<RefusedSeries>) -> Self {
         BorrowedSlots { series, refused: Arc::downgrade(refused), state: OnceBox::new() }
     }
@@ -79,6 +85,7 @@ impl BorrowedSlots {
         self.state.get().map(lock)
     }
 
+    #[cfg(feature = "standalone")]
     pub(super) fn source(&self) -> ValueSource {
         let Some(state) = self.existing_state() else { return self.series.source() };
         let storage = match self.series.source() {
@@ -132,12 +139,14 @@ impl RefusedSeries {
     }
 
     /// Returns `true` if there are no series. This takes no lock.
+    #[cfg(feature = "standalone")]
     pub(crate) fn is_empty(&self) -> bool {
         !self.has_series.load(Ordering::Relaxed)
     }
 
     /// Removes the series that no longer exist or for which `keep` returns `false`. Returns the
     /// remaining series.
+    #[cfg(feature = "standalone")]
     pub(crate) fn retain<S: StandaloneSeries>(&self, keep: impl Fn(&S) -> bool) -> Vec<Arc<S>> {
         let mut remaining = Vec::new();
         let mut list = lock(&self.list);

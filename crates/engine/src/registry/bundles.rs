@@ -40,6 +40,7 @@ impl Bundles {
         ordered.into_values().cloned().collect()
     }
 
+    #[cfg(feature = "derive")]
     pub(super) fn with_prefix(&self, prefix: &str) -> &[Arc<Bundle>] {
         self.by_prefix.get(prefix).map_or(&[], |declared| &declared.bundles)
     }

@@ -15,6 +15,7 @@ pub(crate) struct SharedCombinations(Arc<ForkLock<Arc<Combinations>>>);
 
 impl SharedCombinations {
     /// Returns the same `Arc` as the last call, unless the combinations have changed.
+    #[cfg(feature = "sums")]
     pub(crate) fn current(&self) -> Arc<Combinations> {
         self.0.lock().clone()
     }

@@ -4,8 +4,10 @@
 //! has read its configuration. Such a family follows a later limit. A histogram keeps its precision
 //! and bounds, because its handles hold them, so a later setting that differs is logged.
 
+#[cfg(feature = "derive")]
+use super::Registry;
+use super::Tables;
 use super::settings::narrowest_match;
-use super::{Registry, Tables};
 use crate::Precision;
 use crate::logging::{Level, log_message};
 use tachometer_model::definition::{DefinitionExt as _, is_histogram};
@@ -21,6 +23,7 @@ pub(crate) struct EarlyMetric {
     pub(crate) has_default_limit: bool,
 }
 
+#[cfg(feature = "derive")]
 impl Registry {
     /// Keeps `metric`, which has just been registered, up to date with the settings.
     pub(crate) fn follow_settings(&self, metric: EarlyMetric) {

@@ -57,6 +57,7 @@ pub(crate) mod settings;
 mod side_table;
 pub(crate) mod slowest;
 mod sorted_list;
+#[cfg(feature = "standalone")]
 pub(crate) mod standalone;
 pub(crate) mod start_times;
 mod state;

@@ -38,6 +38,7 @@ pub(crate) enum GivesWay {
     #[default]
     Never,
     /// They are the application's, and belong to the global struct at this address.
+    #[cfg(feature = "derive")]
     NeverAsGlobal(usize),
     /// They are built in.
     ToApplication,
@@ -52,7 +53,7 @@ impl GivesWay {
 
     /// Whether the metrics belong to a global struct, and so are [early](super::early_metrics).
     pub(super) fn is_global(self) -> bool {
-        matches!(self, GivesWay::NeverAsGlobal(_) | GivesWay::ToAll(_))
+        !matches!(self, GivesWay::Never | GivesWay::ToApplication)
     }
 }
 
@@ -117,6 +118,7 @@ impl Tables {
     ) -> Result<(), Error> {
         match gives_way {
             GivesWay::Never => self.displace_for(definition),
+            #[cfg(feature = "derive")]
             GivesWay::NeverAsGlobal(owner) => {
                 self.displace_placeholders(definition, Some(owner));
                 self.displace_for(definition);

@@ -86,6 +86,7 @@ enum RareContent {
     FloatHistogram(Labels, u32, Option<Arc<SummarySeries>>),
     /// The labels of a [standalone](crate::standalone) series, and the slots that it lends to the
     /// registration.
+    #[cfg(feature = "standalone")]
     Borrowed(Labels, BorrowedSlots),
     /// The labels of several series, in the order of their slots or of their states in a state set.
     /// The registration owns their slots.
@@ -137,6 +138,7 @@ impl Registration {
     }
 
     /// The registration of a standalone series in one registry.
+    #[cfg(feature = "standalone")]
     pub(super) fn borrowing(
         definition: Arc<Definition>,
         borrowed: BorrowedSlots,
@@ -149,6 +151,7 @@ impl Registration {
     /// The slots of a standalone series.
     pub(super) fn borrowed(&self) -> Option<&BorrowedSlots> {
         match self.rare_content()? {
+            #[cfg(feature = "standalone")]
             RareContent::Borrowed(_, borrowed) => Some(borrowed),
             _ => None,
         }
@@ -234,9 +237,11 @@ impl Registration {
         match &self.content {
             Content::Series { labels, .. } => std::slice::from_ref(labels),
             Content::Rare { content, .. } => match &**content {
-                RareContent::WithoutSlot(labels, _)
-                | RareContent::FloatHistogram(labels, ..)
-                | RareContent::Borrowed(labels, _) => std::slice::from_ref(labels),
+                RareContent::WithoutSlot(labels, _) | RareContent::FloatHistogram(labels, ..) => {
+                    std::slice::from_ref(labels)
+                }
+                #[cfg(feature = "standalone")]
+                RareContent::Borrowed(labels, _) => std::slice::from_ref(labels),
                 RareContent::MultipleSeries(label_sets) => label_sets,
                 _ => &[],
             },
@@ -248,6 +253,7 @@ impl Registration {
         let slot = self.slot();
         match self.rare_content() {
             Some(RareContent::WithoutSlot(_, source)) => source.clone(),
+            #[cfg(feature = "standalone")]
             Some(RareContent::Borrowed(_, borrowed)) => borrowed.source(),
             Some(&RareContent::FloatHistogram(_, hdr_slot, _)) => {
                 ValueSource::Buckets { slot, hdr_slot }
@@ -269,7 +275,9 @@ impl Registration {
         let len = match self.rare_content() {
             Some(RareContent::WithoutSlot(..) | RareContent::Sink) => return None,
             // These slots have another owner.
-            Some(RareContent::Borrowed(..) | RareContent::Owners(_)) => return None,
+            Some(RareContent::Owners(_)) => return None,
+            #[cfg(feature = "standalone")]
+            Some(RareContent::Borrowed(..)) => return None,
             Some(RareContent::WithoutSeries(len)) => *len,
             _ if self.definition.kind == Kind::StateSet => 1,
             _ => self.own_labels().len() * width_of(&self.definition),

@@ -27,8 +27,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tachometer_kernel::cut::Cutter;
 use tachometer_model::definition::{is_counter, is_cumulative};
+#[cfg(feature = "standalone")]
+use tachometer_model::layout::Start;
 use tachometer_model::layout::{
-    Baseline, FamilyLayout, Predecessor, SeriesLayout, Start, ValueSource, next_id,
+    Baseline, FamilyLayout, Predecessor, SeriesLayout, ValueSource, next_id,
 };
 use tachometer_model::snapshot::Columns;
 
@@ -38,6 +40,7 @@ static DISCONTINUITIES: AtomicU64 = AtomicU64::new(0);
 
 /// Records that a standalone counter was reset or widened. After its next cut, each engine then
 /// compares its counters with its last snapshot. `_locked` proves that the cutter's lock is held.
+#[cfg(feature = "standalone")]
 pub(crate) fn count_discontinuity(_locked: &Cutter) {
     DISCONTINUITIES.fetch_add(1, Ordering::Relaxed);
 }
@@ -157,6 +160,7 @@ impl RegistryInner {
 
 impl Registration {
     /// Gives a standalone series another start than zero at its creation.
+    #[cfg(feature = "standalone")]
     pub(super) fn set_start(&self, start: Start) {
         let Some(borrowed) = self.borrowed() else { return };
         let predecessor = self.to_layout().with_start(start).to_predecessor();

@@ -1,5 +1,6 @@
 //! A series in the tables of a registry.
 
+#[cfg(feature = "standalone")]
 use super::borrowed_slots::BorrowedSlots;
 use super::registration::{Registration, SlotGuard};
 use super::series_labels::{Labelled, SeriesLabels};
@@ -62,6 +63,7 @@ impl Series {
     }
 
     /// Returns the slots of a [standalone](crate::standalone) series, if they begin at `slot`.
+    #[cfg(feature = "standalone")]
     pub(super) fn borrowed_at(&self, slot: usize) -> Option<&BorrowedSlots> {
         self.registration.borrowed().filter(|borrowed| borrowed.source().slot() == Some(slot))
     }

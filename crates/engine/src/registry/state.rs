@@ -256,6 +256,7 @@ impl Tables {
     }
 
     /// Returns the family of `definition`, creating it if its name is free.
+    #[cfg(feature = "standalone")]
     pub(crate) fn get_or_create_family(
         &mut self,
         definition: &Definition,

@@ -104,12 +104,14 @@ pub trait Labels: 'static {
     message = "`{Self}` is not a struct of labels",
     label = "remove `flatten`, or write a struct with named fields and `#[derive(Labels)]`"
 )]
+#[cfg(feature = "derive")]
 pub trait LabelStruct {
     /// The type itself.
     type Labels: Labels;
 }
 
 /// Concatenates `parts`, which have `N` items in all. The first part is not empty.
+#[cfg(feature = "derive")]
 #[inline(always)]
 pub const fn join<T: Copy, const N: usize>(parts: &[&[T]]) -> [T; N] {
     let mut joined = [parts[0][0]; N];
@@ -157,6 +159,7 @@ pub trait Shown: Hash + Display {}
 impl<T: Hash + Display + ?Sized> Shown for T {}
 
 /// Returns the key of a value with [`Encoding::Digest`]. `C` is its [`Value::Canonical`] type.
+#[cfg(feature = "derive")]
 #[inline(always)]
 pub fn digest<C: 'static>(value: &impl Shown) -> Packed<'static> {
     digest_of::<C>(value)

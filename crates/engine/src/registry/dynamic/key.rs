@@ -205,6 +205,7 @@ pub(super) fn key_of(values: &[Packed<'_>]) -> Box<[Field]> {
 }
 
 /// Like [`is_key`], for values that [are short](are_short).
+#[cfg(any(test, feature = "standalone"))]
 #[inline(always)]
 pub(crate) fn is_short_key<const N: usize>(key: &[Field], values: &[Packed<'_>; N]) -> bool {
     let Ok(key) = <&[Field; N]>::try_from(key) else { return false };
@@ -254,6 +255,7 @@ fn rest_if_equal<'a>(stored: &[u8], text: &[u8], rest: &'a [Field]) -> Option<&'
 }
 
 /// Returns the fields and the text of each value in `key`.
+#[cfg(any(test, feature = "standalone"))]
 fn parts_of(mut key: &[Field]) -> impl Iterator<Item = (&[Field], &[u8])> {
     std::iter::from_fn(move || {
         let (field, rest) = key.split_first()?;
@@ -270,11 +272,13 @@ fn parts_of(mut key: &[Field]) -> impl Iterator<Item = (&[Field], &[u8])> {
 }
 
 /// The bytes of the values in a key that was made of texts.
+#[cfg(any(test, feature = "standalone"))]
 pub(crate) fn bytes_of(key: &[Field]) -> impl Iterator<Item = &[u8]> {
     parts_of(key).map(|(_, text)| text)
 }
 
 /// The values in a key that was made of texts.
+#[cfg(any(test, feature = "standalone"))]
 pub(crate) fn values_of(key: &[Field]) -> impl Iterator<Item = &str> {
     bytes_of(key).map(|text| str::from_utf8(text).expect("the key was made of strings"))
 }
