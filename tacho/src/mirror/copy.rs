@@ -253,8 +253,10 @@ impl SampleCopy {
             self.restored.remove(name);
         }
         let all = self.restored.entry(name.to_owned()).or_insert_with(|| {
-            let scrapes = self.metrics.get("up").into_iter().flat_map(|up| &up.series);
-            restore(&self.metrics[name].series, scrapes)
+            let metrics = &self.metrics;
+            let [scrapes, starts] = ["up", "process_start_time_seconds"]
+                .map(|name| metrics.get(name).into_iter().flat_map(|metric| &metric.series));
+            restore(&metrics[name].series, scrapes, starts)
         });
         let matches = |one: &&Arc<dyn Series>| matchers.iter().all(|it| it.matches(one.labels()));
         Ok(Some(all.iter().filter(matches).cloned().collect()))

@@ -1,7 +1,7 @@
 //! Turns fetched samples into the series that one Prometheus would have stored: with staleness
 //! markers, which the query API leaves out, and once, although an HA pair has scraped them twice.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
@@ -112,16 +112,45 @@ impl Raw {
     }
 }
 
-/// Returns the series of one metric. `scrapes` are the series of `up`.
+/// Returns the labels that tell the servers of a pair apart, whatever their names, from the series
+/// of `process_start_time_seconds`.
+///
+/// Two clusters can have the same job and instance, but only one process has the same start time too.
+/// A label counts if it separates such twins for most targets, because the servers of two clusters may
+/// share a few targets.
+fn labels_between_twins<'a>(starts: impl Iterator<Item = (&'a Labels, &'a Raw)>) -> Vec<&'a str> {
+    let mut targets: HashMap<_, Vec<_>> = HashMap::new();
+    for (labels, raw) in starts {
+        targets.entry((labels.get("job"), labels.get("instance"))).or_default().push((labels, raw));
+    }
+    let mut votes: HashMap<&str, i64> = HashMap::new();
+    for versions in targets.values() {
+        for &(labels, raw) in versions {
+            let times = BTreeSet::from_iter(raw.floats.iter().map(|it| it.1.to_bits()));
+            let is_shared = |it: &(i64, f64)| it.1 > 0.0 && times.contains(&it.1.to_bits());
+            let twins = Vec::from_iter(versions.iter().filter(|it| it.1.floats.iter().any(is_shared)));
+            for (name, value) in labels.iter() {
+                let differs = twins.iter().any(|twin| twin.0.get(name) != Some(value));
+                *votes.entry(name).or_default() += if differs { 1 } else { -1 };
+            }
+        }
+    }
+    votes.into_iter().filter(|(_, votes)| *votes > 0).map(|(name, _)| name).collect()
+}
+
+/// Returns the series of one metric. `scrapes` are the series of `up`, and `starts` those of
+/// `process_start_time_seconds`.
 pub(super) fn restore<'a>(
     series: &BTreeMap<Labels, Raw>,
     scrapes: impl Iterator<Item = (&'a Labels, &'a Raw)>,
+    starts: impl Iterator<Item = (&'a Labels, &'a Raw)>,
 ) -> Vec<Arc<dyn Series>> {
     let mut targets: HashMap<_, Vec<_>> = HashMap::new();
     scrapes.for_each(|up| targets.entry(up.0.get("instance")).or_default().push(up));
     let are_pair =
         |a: &Labels, b: &Labels| a != b && without(a, &[REPLICA]) == without(b, &[REPLICA]);
-    let mut dropped = SERVER_LABELS.to_vec();
+    let mut dropped = labels_between_twins(starts);
+    dropped.extend(SERVER_LABELS);
     if targets.values().any(|all| all.iter().any(|a| all.iter().any(|b| are_pair(a.0, b.0)))) {
         dropped.push(REPLICA);
     }
@@ -211,7 +240,7 @@ mod tests {
                 .map(|it| if is_stale(it.1) { "x".to_owned() } else { it.1.to_string() })
                 .collect()
         };
-        restore(&series, up.iter()).iter().map(show).collect()
+        restore(&series, up.iter(), std::iter::empty()).iter().map(show).collect()
     }
 
     #[test]
@@ -239,5 +268,23 @@ mod tests {
             assert_eq!(restored(label, &[["11110", "1111."], second]), ["22222"]);
         }
         assert_eq!(restored("cluster", &[second, second]).len(), 2);
+    }
+
+    #[test]
+    fn a_process_that_two_servers_scrape_counts_once_whatever_their_label() {
+        // Each item has an instance, a server and the samples of the start time.
+        let count = |targets: &[(&str, &str, &str)]| {
+            let starts = BTreeMap::from_iter(targets.iter().map(|&(instance, site, text)| {
+                (Labels::new([("instance", instance), ("site", site)]), raw(text))
+            }));
+            restore(&starts, std::iter::empty(), starts.iter()).len()
+        };
+        assert_eq!(count(&[("n1", "a", "55"), ("n1", "b", "55")]), 1);
+        // Only one server has seen the restart yet.
+        assert_eq!(count(&[("n1", "a", "557"), ("n1", "b", "55")]), 1);
+        // Two clusters have the same address, or share one of their targets.
+        assert_eq!(count(&[("n1", "a", "55"), ("n1", "b", "66")]), 2);
+        let shared = [("n1", "a", "5"), ("n1", "b", "5"), ("n2", "a", "6"), ("n2", "b", "7")];
+        assert_eq!(count(&shared), 4);
     }
 }
