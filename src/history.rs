@@ -153,7 +153,8 @@
 //! 6. What critical alerts read, directly or through recording rules. This fires `HistoryTooSmall`.
 //!
 //! Without critical alerts, all samples are dropped before any series that a rule reads. A new
-//! series that a rule or the diagnosis reads replaces one that comes earlier in this list.
+//! series that a rule or the diagnosis reads replaces one that comes earlier in this list. Metrics
+//! with more than 1,000 series give way before all others, unless a critical alert reads them.
 //!
 //! The slowest operations use at most an eighth of the limit, and beyond that the oldest are
 //! dropped. For each metric and step, the finest tier keeps 8 of them, and a coarser tier 4.

@@ -128,7 +128,8 @@ fn labels_between_twins<'a>(starts: impl Iterator<Item = (&'a Labels, &'a Raw)>)
         for &(labels, raw) in versions {
             let times = BTreeSet::from_iter(raw.floats.iter().map(|it| it.1.to_bits()));
             let is_shared = |it: &(i64, f64)| it.1 > 0.0 && times.contains(&it.1.to_bits());
-            let twins = Vec::from_iter(versions.iter().filter(|it| it.1.floats.iter().any(is_shared)));
+            let twins =
+                Vec::from_iter(versions.iter().filter(|it| it.1.floats.iter().any(is_shared)));
             for (name, value) in labels.iter() {
                 let differs = twins.iter().any(|twin| twin.0.get(name) != Some(value));
                 *votes.entry(name).or_default() += if differs { 1 } else { -1 };

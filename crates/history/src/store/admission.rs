@@ -35,7 +35,7 @@ pub(super) struct Admission {
     /// An upper bound on the memory of the series that have ended since
     /// [`Store::evict_excess_ended`] last counted them.
     newly_ended_bytes: usize,
-    /// A reduced memory limit for series that no rule reads, set after some were evicted to make
+    /// A reduced memory limit for series without priority, set after some were evicted to make
     /// space for rows.
     reduced_series_limit: Option<usize>,
     /// The earliest snapshot at which refused series are tried again.
@@ -98,10 +98,10 @@ impl Store {
     }
 
     /// The limit of [`Store::fixed_bytes`] for admitting a series.
-    pub(super) fn series_limit(&self, is_read_by_rules: bool) -> usize {
+    pub(super) fn series_limit(&self, has_priority: bool) -> usize {
         let limit = policy::SERIES.of(self.memory.max_bytes);
         match self.admission.reduced_series_limit {
-            Some(reduced) if !is_read_by_rules => reduced.min(limit),
+            Some(reduced) if !has_priority => reduced.min(limit),
             _ => limit,
         }
     }
@@ -269,9 +269,12 @@ impl Store {
             match rank {
                 Rank::LargeLiveUnread(_)
                 | Rank::LiveUnread(_)
+                | Rank::LargeLiveRead(..)
                 | Rank::LiveRead(..)
                 | Rank::LivePaging(_) => evicted_live += 1,
-                Rank::EndedRead { .. } | Rank::EndedPaging { .. } => self.stats.truncations += 1,
+                Rank::LargeEndedRead { .. } | Rank::EndedRead { .. } | Rank::EndedPaging { .. } => {
+                    self.stats.truncations += 1;
+                }
                 Rank::LargeEndedUnread { .. } | Rank::EndedUnread { .. } => {}
             }
             self.stats.evicted_chunks += self.remove(id);

@@ -7,11 +7,13 @@
 //! - While large metrics take more than [`policy::LARGE`] of a full store, only they lose their
 //!   oldest blocks. They keep their series and the recent rows that rules read, so no sum lacks a
 //!   part.
-//! - If that is not enough and series are refused anyway, they lose the series that no rule reads.
-//! - A new series of a small metric displaces theirs, unless those are read for a higher purpose.
+//! - If that is not enough, they lose the series that no page reads.
+//! - A new series of a small metric displaces theirs, and only those that pages read displace a small
+//!   metric's.
 
 use crate::store::columns::Columns;
 use crate::store::policy::Eviction;
+use crate::store::priority::Purpose;
 use crate::store::series::{Key, Series};
 use crate::store::tier::Tier;
 use crate::store::{MIN_RETENTION_MS, Store, policy};
@@ -81,7 +83,7 @@ impl Store {
         LargeMetrics::of(in_layout.chain(others.map(|name| (name, 1))))
     }
 
-    /// Evicts series of large metrics that no rule reads, as far as the small metrics among `keys`
+    /// Evicts series of large metrics that no page reads, as far as the small metrics among `keys`
     /// need their space.
     pub(super) fn displace_large_metrics(&mut self, keys: &[&Key], max_bytes: usize) {
         let limit = self.series_limit(false).saturating_sub(self.series.definition_bytes);
@@ -97,12 +99,13 @@ impl Store {
         }
     }
 
-    /// Evicts series of `large` that no rule reads, until [`Store::fixed_bytes`] is at most
+    /// Evicts series of `large` that no page reads, until [`Store::fixed_bytes`] is at most
     /// `target`. Returns `true` if there were any.
     fn evict_large(&mut self, target: usize, large: &LargeMetrics) -> bool {
         let len_before = self.series.len();
         self.evict_if(target, large, |_, series, eviction| {
-            eviction <= Eviction::NOT_READ && large.contains(series)
+            (series.purpose < Purpose::Pages || eviction == Eviction::Ended)
+                && large.contains(series)
         });
         self.series.len() < len_before
     }
@@ -139,18 +142,18 @@ impl Store {
             return;
         }
         self.shorten(&large, now);
-        while self.evict_from_incomplete(&large) {}
+        while self.evict_large_excess(&large) {}
     }
 
     /// Takes one step of eviction from the metrics `large`, if they exceed their share of a full
-    /// store that refuses series anyway. Returns `true` if it removed any.
-    pub(super) fn evict_from_incomplete(&mut self, large: &LargeMetrics) -> bool {
-        let has_evicted = self.admission.refused > 0
+    /// store. Returns `true` if it removed any.
+    pub(super) fn evict_large_excess(&mut self, large: &LargeMetrics) -> bool {
+        // A store that is being loaded has no layout, and its series must keep their IDs.
+        let has_evicted = !self.feed.layout.families.is_empty()
             && self.should_shrink(&self.ids_of(large))
             && self.evict_large(self.next_eviction_target(), large);
         if has_evicted {
             self.delay_readmission();
-            // A store that is being loaded has no layout to refuse, so it is never renumbered here.
             self.compact();
         }
         has_evicted

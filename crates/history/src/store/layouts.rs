@@ -374,7 +374,8 @@ impl Store {
                 .push(candidate);
         }
         for ((purpose, is_small), mut candidates) in classes.into_iter().rev() {
-            let limit = self.series_limit(purpose > Purpose::Queries);
+            let has_priority = purpose == Purpose::Pages || is_small && purpose > Purpose::Queries;
+            let limit = self.series_limit(has_priority);
             candidates.truncate(limit / cost);
             let target = limit.saturating_sub(candidates.len() * cost);
             self.evict_if(target, &large, |_, series, eviction| {

@@ -155,7 +155,7 @@ impl Store {
         let eviction = if page_window_ms.is_some() { Eviction::NOT_READ } else { Eviction::ALL };
         while let Some(target) = self.eviction_target() {
             let large = self.large_metrics();
-            if !self.evict_from_incomplete(&large) && !self.evict_toward(target, eviction) {
+            if !self.evict_large_excess(&large) && !self.evict_toward(target, eviction) {
                 break;
             }
         }

@@ -73,26 +73,27 @@ impl Eviction {
         is_stored_small: bool,
     ) -> Option<Eviction> {
         match purpose {
-            _ if is_small && !is_stored_small => Some(Eviction::UpTo(purpose)),
+            _ if is_small && !is_stored_small => Some(Eviction::UpTo(purpose.max(Purpose::Rules))),
             Purpose::Pages => Some(Eviction::UpTo(Purpose::Rules)),
+            _ if is_stored_small && !is_small => None,
             Purpose::Rules => Some(Eviction::UpTo(Purpose::Explanations)),
             Purpose::Explanations => Some(Eviction::NOT_READ),
-            Purpose::Queries if is_stored_small && !is_small => None,
             Purpose::Queries => Some(Eviction::Ended),
         }
     }
 }
 
-/// A series' place in the order of eviction. Lower ranks are evicted first. Within each variant,
-/// the series of [large](super::large) metrics go first. If no rule reads them, even their live
-/// series go before the ended ones of other metrics.
+/// A series' place in the order of eviction. Lower ranks are evicted first. Unless pages read
+/// them, the series of [large](super::large) metrics go before all those of other metrics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Rank {
     LargeEndedUnread { last_seen: u64 },
     LargeLiveUnread(LiveRank),
+    LargeEndedRead { last_seen: u64 },
+    LargeLiveRead(Purpose, LiveRank),
     EndedUnread { last_seen: u64 },
     LiveUnread(LiveRank),
-    EndedRead { is_small: bool, last_seen: u64 },
+    EndedRead { last_seen: u64 },
     LiveRead(Purpose, LiveRank),
     EndedPaging { is_small: bool, last_seen: u64 },
     LivePaging(LiveRank),
@@ -122,12 +123,14 @@ impl Rank {
                 Purpose::Queries if is_small => Rank::LiveUnread(rank),
                 Purpose::Queries => Rank::LargeLiveUnread(rank),
                 Purpose::Pages => Rank::LivePaging(rank),
-                purpose => Rank::LiveRead(purpose, rank),
+                purpose if is_small => Rank::LiveRead(purpose, rank),
+                purpose => Rank::LargeLiveRead(purpose, rank),
             }
         } else if now.saturating_sub(last_seen) * step_ms < u64::from(lookback_ms) {
             match series.purpose {
                 Purpose::Pages => Rank::EndedPaging { is_small, last_seen },
-                _ => Rank::EndedRead { is_small, last_seen },
+                _ if is_small => Rank::EndedRead { last_seen },
+                _ => Rank::LargeEndedRead { last_seen },
             }
         } else if is_small {
             Rank::EndedUnread { last_seen }
@@ -140,10 +143,11 @@ impl Rank {
     pub(super) fn eviction(self) -> Eviction {
         match self {
             Rank::LargeEndedUnread { .. } | Rank::EndedUnread { .. } => Eviction::Ended,
-            Rank::LargeLiveUnread(_) | Rank::LiveUnread(_) | Rank::EndedRead { .. } => {
-                Eviction::NOT_READ
-            }
-            Rank::LiveRead(purpose, _) => Eviction::UpTo(purpose),
+            Rank::LargeLiveUnread(_)
+            | Rank::LiveUnread(_)
+            | Rank::LargeEndedRead { .. }
+            | Rank::EndedRead { .. } => Eviction::NOT_READ,
+            Rank::LargeLiveRead(purpose, _) | Rank::LiveRead(purpose, _) => Eviction::UpTo(purpose),
             // It gives way only to what pages need more, such as its successor.
             Rank::EndedPaging { .. } => Eviction::UpTo(Purpose::Rules),
             Rank::LivePaging(_) => Eviction::ALL,

@@ -188,3 +188,46 @@ fn a_constant_large_metric_makes_space_for_series_that_start_to_change() {
     }
     assert_eq!(fixture.history.window("jobs_total", &[], HOUR).unwrap().increase(), Ok(8_000));
 }
+
+#[test]
+fn a_large_metric_that_a_warning_reads_displaces_no_other_metric() {
+    let fixture = Fixture::new(1 << 20);
+    let Fixture { registry, history, engine, .. } = &fixture;
+    let rules = "groups: [{name: g, rules: [{alert: Busy, expr: sum(logins_total) < 0}]}]";
+    let rules = RuleManager::builder().file(RuleFile::parse("rules.yml", rules).unwrap());
+    let _rules = rules.start(engine, history).unwrap();
+    let jobs = registry.counter("jobs_total", "Jobs.").unwrap();
+    jobs.add(2);
+    fixture.step();
+    let logins = |user: usize| {
+        registry.metric("logins_total", "Logins.").label("user", user.to_string()).counter()
+    };
+    let _logins = Vec::from_iter((0..8_000).map(|user| logins(user).unwrap()));
+    fixture.step();
+    assert!(history.series() < 8_000, "the history is full");
+    registry.counter("oops", "Errors.").unwrap().add(3);
+    jobs.add(2);
+    fixture.step();
+
+    let increase = |name| history.window(name, &[], HOUR).and_then(|window| window.increase()).ok();
+    assert_eq!(["jobs_total", "oops"].map(increase), [Some(4), Some(3)]);
+}
+
+#[test]
+fn a_large_metric_whose_series_all_fit_loses_series_before_others_lose_rows() {
+    const STEPS: u64 = 150;
+    let fixture = Fixture::new(1 << 20);
+    let jobs = fixture.registry.counter("jobs_total", "Jobs.").unwrap();
+    let bytes = |user: usize| {
+        let bytes = fixture.registry.metric("bytes_total", "Bytes.");
+        bytes.label("user", user.to_string()).counter().unwrap()
+    };
+    let users: Vec<Counter> = (0..1_100).map(bytes).collect();
+    let mut random = Random::new(1);
+    for _ in 0..STEPS {
+        jobs.inc();
+        users.iter().for_each(|user| user.add(random.below(1 << 40)));
+        fixture.step();
+    }
+    assert_eq!(fixture.history.window("jobs_total", &[], HOUR).unwrap().increase(), Ok(STEPS));
+}

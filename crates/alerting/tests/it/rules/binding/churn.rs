@@ -194,7 +194,8 @@ fn evicted_and_readmitted_series_are_bound_again() {
     let manager = RuleManager::builder().start(&fixture.engine, &fixture.history).unwrap();
     let mut counts = Vec::new();
     for name in ["a_filler", "z_level", "a_filler", "z_level"] {
-        manager.replace([file(&format!("{{alert: A, expr: {name} < 0}}"))]);
+        let rule = format!("{{alert: A, expr: {name} < 0, labels: {{severity: critical}}}}");
+        manager.replace([file(&rule)]);
         for _ in 0..3 {
             fixture.snapshot();
             counts.push(
