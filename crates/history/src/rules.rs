@@ -2,6 +2,7 @@
 
 pub use crate::promql::recorded::Record;
 pub use crate::promql::rule_inputs::RuleSelectors;
+pub use crate::store::losses::Losses;
 pub use crate::store::priority::{PriorityGuard, Purpose};
 
 use crate::History;
@@ -32,6 +33,11 @@ pub fn latest_snapshot_ms(history: &History) -> Option<i64> {
 /// of its coarsest tier.
 pub fn retention_ms(history: &History) -> i64 {
     history.shared.owner.lock().tiers().last().map_or(0, |tier| tier.span_ms)
+}
+
+/// Returns what the history has dropped early to stay within its limits.
+pub fn losses(history: &History) -> Losses {
+    history.shared.owner.lock().losses()
 }
 
 /// Gives priority to the series that `selectors` match: if memory is short, the history admits them

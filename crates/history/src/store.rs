@@ -18,6 +18,8 @@ mod labels;
 pub(crate) mod large;
 mod layouts;
 pub(crate) mod loading;
+#[cfg(feature = "promql")]
+pub(crate) mod losses;
 mod memory;
 pub(crate) mod policy;
 pub(crate) mod priority;

@@ -5,6 +5,7 @@ use super::confirmation::Evidence;
 use super::diagnoser::Diagnoser;
 use super::engine::RuleSettings;
 use super::file::Rule;
+use super::max_age::DROPPED_SAMPLES;
 use super::refresh::Refresh;
 use super::rule_state::RuleState;
 use super::template::{Template, TemplateInputs};
@@ -86,6 +87,10 @@ impl RuleContext<'_> {
         if let Some(stored) = &rule.stored {
             self.load_stored(rule, stored, &mut state.alerts, allowance);
             return Ok(RuleOutput::default());
+        }
+        // The rules of bundles must page with a short history too, as they do after each start.
+        if state.reads_dropped_samples && !self.is_from_bundle {
+            return Err(DROPPED_SAMPLES.to_owned());
         }
         let (time_ms, settings) = (self.query_time_ms, &self.settings.query);
         let was_partial = self.is_partial();

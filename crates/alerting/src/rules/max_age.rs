@@ -7,6 +7,10 @@ use std::time::Duration;
 use tachometer_query::Query;
 use tachometer_query::syntax::Inspect;
 
+/// The problem of a rule that reads samples which a full history has dropped.
+pub(crate) const DROPPED_SAMPLES: &str = "the history is full, and has dropped samples that the \
+    rule reads; raise the history's limits, or shorten the rule's ranges and offsets";
+
 /// Returns the largest sum of range and offset among the selectors of `query`.
 pub(crate) fn max_age_ms(query: &Query) -> i64 {
     query.selectors().into_iter().map(|(_, max_age_ms)| max_age_ms).fold(0, i64::max)

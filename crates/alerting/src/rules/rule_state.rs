@@ -4,6 +4,7 @@ use super::alert::Alert;
 use super::engine::{RuleSettings, RuleStatus};
 use super::file::{Group, RuleFile};
 use super::handover::Tenure;
+use super::max_age::DROPPED_SAMPLES;
 use super::missing_metrics::MetricCheck;
 use super::output::{AlertSeries, OutputLabels};
 use super::refresh::KeptTexts;
@@ -56,13 +57,20 @@ pub struct RuleState {
     pub(crate) metrics: MetricCheck,
     /// A warning, if the rule reads further back than the history's retention.
     pub(crate) beyond_retention: Option<Arc<str>>,
+    /// Whether a full history has dropped samples that the rule reads.
+    pub(crate) reads_dropped_samples: bool,
 }
 
 impl RuleState {
     /// Returns a warning if the rule reads a metric that does not exist, or reads further back than
     /// the history's retention. Neither problem is an error, but either may leave the result empty.
     pub fn note(&self) -> Option<&str> {
-        self.metrics.note.as_deref().or(self.beyond_retention.as_deref())
+        self.metrics.note.as_deref().or(self.retention_problem())
+    }
+
+    /// Describes the problem if the rule reads older samples than the history has.
+    pub(crate) fn retention_problem(&self) -> Option<&str> {
+        self.beyond_retention.as_deref().or(self.reads_dropped_samples.then_some(DROPPED_SAMPLES))
     }
 }
 

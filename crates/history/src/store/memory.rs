@@ -22,7 +22,7 @@ use crate::store::priority::Purpose;
 use crate::store::series::Series;
 use crate::store::tier::{Pause, Tier};
 use crate::store::{MIN_RETENTION_MS, Store};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 use tachometer_engine::columns::{BucketDelta, BucketDeltas};
 
@@ -38,6 +38,11 @@ pub(super) struct Memory {
     pub(super) compression_jobs: VecDeque<CompressionJob>,
     /// See [`Store::trimmed_before_ms`].
     trimmed_before_ms: Option<i64>,
+    /// The stored time of the oldest row when the store first had to drop rows.
+    pub(super) full_from_ms: Option<i64>,
+    /// The metrics that have lost rows which rules read but pages do not, each with the stored time
+    /// from which it has all of them.
+    pub(super) trimmed_for_pages: BTreeMap<String, i64>,
     /// The stored time at which rows that pages read were last dropped.
     page_rows_lost_ms: Option<i64>,
 }
@@ -220,6 +225,9 @@ impl Store {
         let lookback_ms = self.longest_rule_lookback_ms();
         let read_from = lookback_ms.map(|lookback_ms| now - lookback_ms.max(MIN_RETENTION_MS));
         let has_rules = read_from.is_some();
+        let oldest_ms = self.retained_times().map(|(oldest, _)| oldest);
+        self.memory.full_from_ms = self.memory.full_from_ms.or(oldest_ms);
+        self.memory.trimmed_for_pages.retain(|_, kept_ms| Some(*kept_ms) > oldest_ms);
         self.shrink_large_metrics(now);
         while self.bytes() > self.memory.max_bytes {
             let is_droppable = |&index: &usize| {
@@ -329,8 +337,14 @@ impl Store {
                 true => self.priorities.need(&series.key.definition, &series.key.labels).page_ms,
                 false => series.lookback_ms,
             };
-            let (block, _) = tier.block_from(now - MIN_RETENTION_MS.max(lookback_ms.into()));
+            let (block, kept_ms) = tier.block_from(now - MIN_RETENTION_MS.max(lookback_ms.into()));
+            let dropped_before = dropped;
             tier.edit_columns(series.id, |columns, _| dropped += columns.drop_before(block));
+            if dropped > dropped_before && lookback_ms < series.lookback_ms {
+                let name = series.key.definition.name.clone();
+                let time = self.memory.trimmed_for_pages.entry(name).or_insert(i64::MIN);
+                *time = kept_ms.unwrap_or(now).max(*time);
+            }
         }
         if dropped > 0 {
             self.memory.trimmed_before_ms = tier.block_from(now - MIN_RETENTION_MS).1.or(Some(now));

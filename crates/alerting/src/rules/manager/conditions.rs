@@ -79,12 +79,10 @@ impl Conditions {
         }
     }
 
-    /// Reports newly loaded rules that read further back than the history's retention.
-    pub(super) fn on_rules_loaded(&self, rules: &Rules) {
+    /// Reports the rules that read older samples than the history has.
+    pub(super) fn on_retention_checked(&self, rules: &Rules) {
         let effect = "cannot see all of its data";
-        raise_or_clear(&self.beyond_retention, rules, effect, |state| {
-            state.beyond_retention.as_deref()
-        });
+        raise_or_clear(&self.beyond_retention, rules, effect, RuleState::retention_problem);
     }
 
     /// Reports failing rules and lost samples after an evaluation.

@@ -24,7 +24,7 @@ use tachometer_engine::runtime::{
 use tachometer_engine::{Counter, Error, Snapshot};
 use tachometer_history::History;
 use tachometer_history::rules::{
-    PriorityGuard, latest_snapshot_ms, prioritize, record, retention_ms, starved_purpose,
+    PriorityGuard, latest_snapshot_ms, losses, prioritize, record, retention_ms, starved_purpose,
 };
 use tachometer_query::Source;
 use tachometer_support::sync::{Mutex, MutexGuard};
@@ -214,7 +214,7 @@ impl Evaluator {
                 state.beyond_retention = beyond_retention(group, rule, retention).map(Arc::from);
             }
         }
-        self.conditions.on_rules_loaded(rules);
+        self.conditions.on_retention_checked(rules);
 
         let selectors =
             Vec::from_iter(rules.iter().flat_map(|(group, rule, _)| inputs::read_by(group, rule)));
@@ -267,6 +267,7 @@ impl Evaluator {
         rules.advance_to(now_ms);
         if let Some(history) = &self.history {
             inputs::follow_shortage(starved_purpose(history), &mut rules);
+            inputs::follow_losses(&losses(history), now_ms, &mut rules);
         }
         let evaluations_before = rules.evaluations;
         // If the engine is about to stop, there may be no later evaluation, so every group is due.
@@ -290,6 +291,7 @@ impl Evaluator {
         if let Some(history) = &self.history {
             record(history, &evaluation.recorded);
         }
+        self.conditions.on_retention_checked(&rules);
         self.conditions.on_evaluation(&rules);
         for observer in &self.observers {
             let notify = || observer.evaluated(now_ms, &evaluation, &rules);

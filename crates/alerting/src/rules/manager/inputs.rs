@@ -2,10 +2,11 @@
 
 use crate::rules::evaluate::duration_to_ms;
 use crate::rules::presence::reads_any;
+use crate::rules::rule_state::GroupState;
 use crate::rules::{Group, Rule, RuleFile, Rules};
 use std::collections::HashSet;
 use tachometer_engine::declare::Severity;
-use tachometer_history::rules::{Purpose, RuleSelectors};
+use tachometer_history::rules::{Losses, Purpose, RuleSelectors};
 use tachometer_query::Matcher;
 use tachometer_query::syntax::Inspect;
 
@@ -61,6 +62,19 @@ pub(super) fn selectors(rules: &Rules) -> RuleSelectors {
         }
     }
     selectors
+}
+
+/// Marks the rules that read samples which the history has dropped, if they are evaluated at `now_ms`.
+pub(super) fn follow_losses(losses: &Losses, now_ms: i64, rules: &mut Rules) {
+    let is_dropped = |(matchers, age_ms): (&[Matcher], i64)| {
+        age_ms > 0 && losses.complete_from_ms(matchers) > Some(now_ms.saturating_sub(age_ms))
+    };
+    for GroupState { group, rules, .. } in &mut rules.groups {
+        for (rule, state) in group.rules.iter().zip(rules) {
+            state.reads_dropped_samples =
+                !losses.is_empty() && read_by(group, rule).any(is_dropped);
+        }
+    }
 }
 
 /// Tells the diagnosis if it is `starved` of series, and has the alert `HistoryTooSmall` while pages are.

@@ -392,3 +392,25 @@ fn pages_keep_their_longer_windows_and_their_ended_series() {
     run(20);
     assert_eq!(firing_names(&manager), ["Old", "Gone"]);
 }
+
+#[test]
+fn a_rule_fails_instead_of_counting_only_what_a_full_history_has_left() {
+    let fixture = Fixture::new(128 << 10);
+    let noise = fixture.gauges("noise", 30);
+    let _level = fixture.gauges("level", 1);
+    let manager = fixture.rules(
+        "{record: long, expr: 'count_over_time(level[1h])'}, \
+         {record: short, expr: 'count_over_time(level[30s])'}",
+    );
+    let mut random = Random::new(1);
+    let mut run = |seconds: u64| {
+        for _ in 0..seconds {
+            noise.iter().for_each(|gauge| gauge.set(f64::from_bits(random.next() >> 2)));
+            fixture.run(1);
+        }
+        ["long", "short"].map(|name| fixture.query_value(&manager.source(), name))
+    };
+    assert_eq!(run(40), [Some(40.0), Some(30.0)], "a young history has lost nothing");
+    assert_eq!(run(1_200), [None, Some(30.0)]);
+    assert!(reports(&fixture.engine, "has dropped samples that the rule reads"));
+}

@@ -144,8 +144,15 @@ fn rules_match_the_general_evaluator() {
     let (mut fixture, mut groups) = (small_history(4), Groups::default());
     let settings =
         RuleSettings { recorded_retention: Duration::from_secs(8), ..RuleSettings::default() };
-    let source = Arc::new(GeneralSource(fixture.history.clone()));
-    let managers = fixture.start_rules(&file(RULES), &settings, source);
+    // A manager that owns the history would refuse the ranges that the full history has dropped.
+    let start = |source: Arc<dyn tachometer::query::Source>| {
+        let last = Arc::new(LastEvaluation::default());
+        let builder = RuleManager::builder().settings(settings.clone()).file(file(RULES));
+        (builder.observer(last.clone()).start_over(&fixture.engine, source).unwrap(), last)
+    };
+    let (general, last_general) = start(Arc::new(GeneralSource(fixture.history.clone())));
+    let (bound, last_bound) = start(Arc::new(fixture.history.clone()));
+    let managers = super::Managers { general, bound, last_general, last_bound };
     for second in 0..160 {
         groups.work(&mut fixture, group_count(second));
         fixture.snapshot();
