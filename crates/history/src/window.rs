@@ -167,9 +167,17 @@ impl Window {
     ///
     /// # Errors
     ///
-    /// Returns an error if the metric is not a histogram.
+    /// Returns an error if the metric is not a histogram, or if the sum is negative or unknown. It is
+    /// unknown from a series' first NaN or infinite value on.
     pub fn sum(&self) -> Result<u128, Error> {
-        Ok(self.histogram()?.sum())
+        let histogram = self.histogram()?;
+        let sum = histogram.sum_exported();
+        if (0.0..f64::INFINITY).contains(&sum) {
+            return Ok(histogram.sum());
+        }
+        let asked = format!("{} with an unsigned sum", self.definition.name);
+        let advice = format!("its sum is {sum}; call `sum_exported` on the window's histogram");
+        Err(Error::NoSuchSeries { asked, advice })
     }
 
     /// Returns the value at or below which the fraction `q` (0 to 1) of the window's observations

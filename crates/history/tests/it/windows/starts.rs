@@ -358,3 +358,17 @@ fn a_scraped_counter_shows_no_spike() {
     let window = history.window("requests_total", &[], Duration::from_secs(60)).unwrap();
     assert_eq!(window.increase(), Ok(0));
 }
+
+#[test]
+fn a_sum_that_is_negative_or_unknown_is_an_error() {
+    let fixture = Fixture::new();
+    let history = fixture.start_history();
+    let scores = fixture.registry.metric("score", "Scores.").float_histogram(&[1.0]).unwrap();
+    let sum_after = |value: f64| {
+        fixture.run(10);
+        scores.record(value);
+        fixture.run(1);
+        history.window("score", &[], Duration::from_secs(5)).unwrap().sum().ok()
+    };
+    assert_eq!([2.0, -3.0, f64::NAN, 2.0].map(sum_after), [Some(2_000_000_000), None, None, None]);
+}
