@@ -69,7 +69,7 @@ fn contended() {
 
 /// Adds to a sum and its count as one update, as a float histogram does.
 fn observe([sum, count]: [Series; 2]) {
-    if !try_observe(sum.slot, (count.slot - sum.slot) as u16, 1.0) {
+    if !try_observe(sum.slot, count.slot - sum.slot, 1.0) {
         let access = Access::enter();
         access.apply(sum.update());
         access.apply(count.update());

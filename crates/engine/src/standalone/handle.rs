@@ -292,10 +292,10 @@ impl HistogramHandle {
     }
 
     #[inline(never)]
-    fn observe_in_cell_slowly(&self, cell: u16, value: f64) {
-        let count = |slot| Update::Add { slot: slot + u32::from(cell), n: 1 };
+    fn observe_in_cell_slowly(&self, cell: u32, value: f64) {
+        let count = |slot| Update::Add { slot: slot + cell, n: 1 };
         if let Some((access, slot)) = self.handle.enter_sparsely() {
-            access.prefetch(slot + u32::from(cell));
+            access.prefetch(slot + cell);
             access.apply(Update::AddFloat { slot, value });
             access.apply(count(slot));
         } else {

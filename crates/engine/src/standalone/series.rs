@@ -144,6 +144,7 @@ impl Series {
         let slot_count = metric.value_type.slot_count();
         let mut slots = locks::setup();
         let is_float = value_type.has_float_cell();
+        // A histogram with more buckets would take too much of the process's storage.
         let fits = slot_count <= usize::from(u16::MAX);
         let range = if fits { slots.try_allocate_counters(slot_count, is_float) } else { None };
         // A gauge is one word that all threads share, so its fast path costs no memory in shards.

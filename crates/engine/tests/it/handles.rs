@@ -390,16 +390,16 @@ fn reading_a_counter_does_not_need_the_lock_of_a_snapshot() {
     test_support::run_isolated(|| {
         let registry = Registry::new();
         let jobs = registry.counter("jobs_total", "Jobs.").unwrap();
-        let sizes = registry.metric("size", "Sizes.").float_histogram(&[1.0]).unwrap();
+        let work = registry.metric("work_total", "Work.").float_counter().unwrap();
         let record = || {
             jobs.add(2);
-            sizes.record(0.5);
+            work.add(0.5);
         };
         record();
         test_support::manual_engine(&registry).refresh();
         record();
         // Hold the lock that an engine holds while it reads the updates for a snapshot.
         let _cutter = tachometer_kernel::locks::cutter();
-        assert_eq!((jobs.value(), sizes.count(), sizes.sum()), (4, 2, 1.0));
+        assert_eq!((jobs.value(), work.value()), (4, 1.0));
     });
 }

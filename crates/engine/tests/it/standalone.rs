@@ -6,7 +6,8 @@
 
 use std::sync::Arc;
 use tachometer_engine::standalone::{
-    Description, Handle, HistogramHandle, Inclusion, Metric, SeriesMap, Totals, Type,
+    Description, Handle, HistogramHandle, Inclusion, LocalHdrBuckets, Metric, SeriesMap, Totals,
+    Type,
 };
 use tachometer_engine::{Engine, ManualClock, Registry};
 #[cfg(target_os = "linux")]
@@ -132,4 +133,43 @@ fn a_map_finds_each_series_by_any_number_of_short_and_long_values() {
             assert!(is_found(), "{values:?}");
         }
     }
+}
+
+#[test]
+fn each_value_of_a_histogram_counts_once_wherever_it_is_stored() {
+    let bounds = [-1.0, 0.0, 0.1 + 0.2, 0.300_000_000_4, 1.0, 1.001, 4_096.0];
+    let series = Metric::new_series(Type::Histogram(bounds.into()), (), NO_LABELS);
+    let handle = HistogramHandle::from(series.clone());
+    let near = |&it: &f64| [it - 3e-10, it.next_down(), it, it.next_up(), it + 3e-10, it * 1.37];
+    let values = Vec::from_iter(bounds.iter().flat_map(near).chain([1e-12, 2e10]));
+    let observe_all = || {
+        let (mut counts, mut hdr_buckets) = (vec![0; bounds.len() + 1], LocalHdrBuckets::default());
+        for &value in &values {
+            handle.observe(value);
+            let bucket = series.bounds().bucket(value);
+            counts[bucket] += 1;
+            hdr_buckets.observe(&series, bucket, value);
+        }
+        handle.add_buckets(values.iter().sum(), counts.into_iter(), &hdr_buckets);
+    };
+    // The series gets its HDR buckets between the two rounds.
+    observe_all();
+    let registry = Registry::new();
+    let engine = test_support::manual_engine(&registry);
+    let (name, help) = ("size".to_owned(), "Sizes.".to_owned());
+    let description = Description { name, help, constant_labels: vec![], label_names: vec![] };
+    let _inclusion = Inclusion::new(&registry, Metric::One(series.clone()), description);
+    observe_all();
+
+    let up_to = |bound| 4 * values.iter().filter(|value| **value <= bound).count() as u64;
+    let (count, sum) = (4 * values.len() as u64, 4.0 * values.iter().sum::<f64>());
+    let totals = [Totals::of_all(), Totals::of(std::slice::from_ref(&series))];
+    for read in totals.iter().map(|totals| totals.histogram(&series)).chain([series.histogram()]) {
+        assert_eq!((read.cumulative, read.count), (bounds.map(up_to).into(), count));
+        assert!((read.sum / sum - 1.0).abs() < 1e-14, "{} against {sum}", read.sum);
+    }
+    assert_eq!((series.count(), series.sum()), (count, series.histogram().sum));
+    let exported = engine.refresh().histogram("size").unwrap();
+    assert_eq!(exported.explicit().unwrap().cumulative(), bounds.map(up_to));
+    assert_eq!((exported.count(), exported.sum_exported()), (count, series.sum()));
 }

@@ -79,9 +79,9 @@ pub fn try_add_float(slot: u32, value: f64) -> bool {
 /// Records `value` in the cells of a float histogram. As one update, this adds `value` to the sum in `slot` and
 /// increments the bucket's counter in `slot + offset`.
 #[inline(always)]
-pub fn try_observe(slot: u32, offset: u16, value: f64) -> bool {
+pub fn try_observe(slot: u32, offset: u32, value: f64) -> bool {
     // Only the counter is checked against the gate, because it has the higher of the two slots.
-    let counter = slot.saturating_add(offset.into());
+    let counter = slot.saturating_add(offset);
     let Some((buffer, counter)) = enter::<SCALAR_GATE>(counter) else { return false };
     scalars::add(buffer, counter, 1);
     scalars::add_float(buffer, slot as usize, value);
@@ -158,13 +158,6 @@ fn write(update: Update) {
     }
 }
 
-/// Like [`write`], for an addition to a float cell. The caller need not build an [`Update`].
-#[cold]
-#[inline(never)]
-fn write_float(slot: u32, value: f64) {
-    write(Update::AddFloat { slot, value });
-}
-
 /// Records each of `values` once. Each chunk of [`BATCH_VALUES`] values is one update.
 pub fn record_all(slot: u32, values: &[u64]) {
     for values in values.chunks(BATCH_VALUES) {
@@ -233,15 +226,6 @@ impl FastAccess {
     #[inline(always)]
     pub fn admits_scalar(&self, slot: u32) -> bool {
         self.buffer.gate_admits::<SCALAR_GATE>(slot.into())
-    }
-
-    /// Adds to a float cell, as a further write of this update.
-    #[inline(always)]
-    pub fn add_float(&self, slot: u32, value: f64) {
-        // A cut may have closed the gate since the first write, but it waits for this update.
-        if !self.try_apply(Update::AddFloat { slot, value }) {
-            write_float(slot, value);
-        }
     }
 
     /// Makes an update. Returns `false` without an effect if the thread must use an [`Access`].

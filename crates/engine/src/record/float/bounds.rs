@@ -16,9 +16,7 @@ const EXPONENT_SHIFT: u32 = 52;
 /// are its *key*, and a table indexed by key holds the candidate bounds for that value. Keys use
 /// as few bits as possible while still giving each bound its own key. The table then takes few
 /// cache lines, and a lookup has no unpredictable branch.
-// The fields that a lookup reads come last, next to the fields that follow in `ExactBuckets`.
 #[derive(Debug)]
-#[repr(C)]
 pub struct Bounds {
     bounds: Box<[f64]>,
     /// An entry for each key from `first_key` on. Keys below that range use the first entry, and

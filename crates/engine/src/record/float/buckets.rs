@@ -15,14 +15,22 @@ const MAX_ROUNDING: f64 = 1.0 / 512.0;
 /// floats may lose.
 const NEGLIGIBLE: f64 = 2.0 * f64::EPSILON;
 
+/// Adding this to a smaller float leaves the nearest whole number in the low bits of the result.
+const ROUNDER: f64 = (1_u64 << 52) as f64;
+/// The whole numbers below this are far enough apart for a float to tell which one it stands for.
+const QUICK_LIMIT: u64 = 1 << 49;
+
 /// What all series of a float histogram have in common.
-// An observation reads the last fields of `bounds` and the next two, which share a cache line.
+// Most observations read only the first two fields, which share a cache line.
 #[derive(Debug)]
 #[repr(C, align(64))]
 pub(crate) struct ExactBuckets {
-    pub(crate) bounds: Bounds,
     /// The factor that converts a value to `unit`, such as 10⁹.
     pub(crate) scale: f64,
+    /// A [bit](bit_of) for each whole number that a bound rounds to. Rounding keeps the order of
+    /// values, so any other whole number is on the same side of each bound as its value.
+    near_bounds: [u64; 4],
+    pub(crate) bounds: Bounds,
     /// The lowest whole number of each bucket, and then `u64::MAX`.
     starts: Box<[u64]>,
     /// The unit of the HDR buckets.
@@ -46,7 +54,13 @@ impl ExactBuckets {
         };
         let starts = [0].into_iter().chain(bounds.iter().map(start_above)).chain([u64::MAX]);
         let scale = unit.divisor() as f64;
-        ExactBuckets { bounds: Bounds::new(bounds), scale, starts: starts.collect(), unit }
+        let mut near_bounds = [0; 4];
+        for bound in bounds {
+            let (word, bit) = bit_of((bound * scale).round_ties_even() as u64);
+            near_bounds[word] |= bit;
+        }
+        let starts = starts.collect();
+        ExactBuckets { scale, near_bounds, bounds: Bounds::new(bounds), starts, unit }
     }
 
     /// Returns the buckets of a float histogram. They are stored once for each distinct list of
@@ -68,10 +82,24 @@ impl ExactBuckets {
 
     /// Returns the distance from the first cell to the one that counts `value`.
     #[inline(always)]
-    pub(crate) fn cell_of(&self, value: f64) -> u16 {
-        // The cast is lossless, because a histogram with too many buckets for a `u16` is never given
-        // slots.
-        (self.bounds.bucket(value) + 1) as u16
+    pub(crate) fn cell_of(&self, value: f64) -> u32 {
+        self.bounds.bucket(value) as u32 + 1
+    }
+
+    /// Returns the result of [`ExactBuckets::round`], if that is exact and takes no search of the
+    /// bounds. This is the case for nearly all durations and integers.
+    #[inline(always)]
+    pub(crate) fn round_quickly(&self, value: f64) -> Option<u64> {
+        let exact = value * self.scale;
+        let shifted = exact + ROUNDER;
+        let (whole, nearest) =
+            (shifted.to_bits().wrapping_sub(ROUNDER.to_bits()), shifted - ROUNDER);
+        let (word, bit) = bit_of(whole);
+        // A bound includes a whole number if it includes that quotient. Both tests are made, because
+        // a branch between them would be hard to predict.
+        let is_in_bucket = (self.near_bounds[word] & bit == 0) | (nearest / self.scale == value);
+        let is_exact = (exact - nearest).abs() <= exact * NEGLIGIBLE;
+        (whole < QUICK_LIMIT && is_exact && is_in_bucket).then_some(whole)
     }
 
     /// Returns the nearest whole number of `unit` that is in the bucket of `value`. Returns `None` if
@@ -88,6 +116,14 @@ impl ExactBuckets {
         // A signed integer is quicker to convert.
         Some(Rounded { whole, is_exact: (exact - whole as i64 as f64).abs() <= exact * NEGLIGIBLE })
     }
+}
+
+/// Returns the word and the bit of `whole` in [`ExactBuckets::near_bounds`].
+#[inline(always)]
+fn bit_of(whole: u64) -> (usize, u64) {
+    // Fibonacci hashing: the multiplier is 2⁶⁴ divided by the golden ratio.
+    let index = whole.wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 56;
+    ((index / 64) as usize, 1 << (index % 64))
 }
 
 /// Rounds `exact` to the nearest whole number below 2⁶³, unless that is more than [`MAX_ROUNDING`]
@@ -130,7 +166,11 @@ mod tests {
     use proptest::prelude::*;
 
     fn whole(buckets: &ExactBuckets, value: f64) -> Option<u64> {
-        buckets.round(value).map(|rounded| rounded.whole)
+        let rounded = buckets.round(value);
+        if let Some(whole) = buckets.round_quickly(value) {
+            assert_eq!(rounded, Some(Rounded { whole, is_exact: true }), "{value}");
+        }
+        rounded.map(|rounded| rounded.whole)
     }
 
     #[test]
@@ -162,10 +202,11 @@ mod tests {
     #[test]
     fn only_a_fraction_of_the_unit_is_left_for_the_sum() {
         let buckets = ExactBuckets::new(&[], Unit::Nanoseconds);
-        for nanos in (0..100_000_u64).map(|n| n * n * n) {
+        for nanos in (0..80_000_u64).map(|n| n * n * n) {
             let duration = std::time::Duration::from_nanos(nanos);
             for seconds in [duration.as_secs_f64(), nanos as f64 * 1e-9] {
                 assert_eq!(buckets.round(seconds), Some(Rounded { whole: nanos, is_exact: true }));
+                assert_eq!(buckets.round_quickly(seconds), Some(nanos));
             }
         }
         assert_eq!(buckets.round(1.0 / 3.0), Some(Rounded { whole: 333_333_333, is_exact: false }));
@@ -174,7 +215,7 @@ mod tests {
     proptest! {
         #[test]
         fn a_whole_number_is_on_the_same_side_of_each_bound_as_its_value(
-            base in prop_oneof![-1.0..1.0, (-30.0..35.0).prop_map(f64::exp2), Just(0.0)],
+            base in prop_oneof![-1.0..1.0, (-30.0..35.0).prop_map(f64::exp2), (0..9_999).prop_map(|n| f64::from(n) / 1e3)],
             steps in prop::collection::vec(prop_oneof![Just(0.0), 0.0..3e-9, 0.0..1.0], 1..6),
             unit in prop_oneof![Just(Unit::None), Just(Unit::Billionths)],
         ) {

@@ -20,14 +20,15 @@ const NANOS_PER_SECOND: f64 = 1e9;
 pub(crate) struct Observation<'a> {
     buckets: &'a ExactBuckets,
     value: f64,
-    rounded: Option<Rounded>,
+    /// The result of [`ExactBuckets::round_quickly`].
+    whole: Option<u64>,
     n: u64,
 }
 
 impl<'a> Observation<'a> {
     #[inline(always)]
     pub(crate) fn new(buckets: &'a ExactBuckets, value: f64, n: u64) -> Self {
-        Observation { buckets, value, rounded: buckets.round(value), n }
+        Observation { buckets, value, whole: buckets.round_quickly(value), n }
     }
 
     /// Records `duration` in seconds.
@@ -36,35 +37,36 @@ impl<'a> Observation<'a> {
         if let Some(nanos) = whole_nanos(duration) {
             return Observation::of_nanos(buckets, nanos, n);
         }
-        let value = duration.as_secs_f64();
-        Observation { buckets, value, rounded: round_slowly(buckets, value), n }
+        Observation { buckets, value: duration.as_secs_f64(), whole: None, n }
     }
 
     /// Records the reading of a timer, in seconds.
     #[inline(always)]
     pub(crate) fn of_nanos(buckets: &'a ExactBuckets, nanos: u64, n: u64) -> Self {
         let value = nanos as f64 / NANOS_PER_SECOND;
-        let rounded = if buckets.scale == NANOS_PER_SECOND {
-            Some(Rounded { whole: nanos, is_exact: true })
-        } else {
-            round_slowly(buckets, value)
-        };
-        Observation { buckets, value, rounded, n }
+        let whole = (buckets.scale == NANOS_PER_SECOND).then_some(nanos);
+        Observation { buckets, value, whole, n }
+    }
+
+    #[inline]
+    fn rounded(&self) -> Option<Rounded> {
+        let quick = self.whole.map(|whole| Rounded { whole, is_exact: true });
+        quick.or_else(|| self.buckets.round(self.value))
     }
 
     /// Whether the HDR buckets can hold the value.
     #[inline(always)]
     pub(crate) fn fits_hdr_buckets(&self) -> bool {
-        self.rounded.is_some()
+        self.whole.is_some() || can_round(self.buckets, self.value)
     }
 
     /// Returns the write that counts the value at `place`, and what the first cell must add.
     #[inline(always)]
     fn count_and_rest(&self, Place { slot, hdr_slot }: Place) -> (Update, Option<f64>) {
         let Observation { buckets, value, n, .. } = *self;
-        let Some(Rounded { whole, is_exact }) = self.rounded.filter(|_| hdr_slot != NO_HDR_SLOT)
+        let Some(Rounded { whole, is_exact }) = self.rounded().filter(|_| hdr_slot != NO_HDR_SLOT)
         else {
-            let cell = slot.saturating_add(buckets.cell_of(value).into());
+            let cell = slot.saturating_add(buckets.cell_of(value));
             return (Update::Add { slot: cell, n }, Some(value * n as f64));
         };
         let rest = (!is_exact).then(|| (value - whole as f64 / buckets.scale) * n as f64);
@@ -97,13 +99,28 @@ impl<'a> Observation<'a> {
     #[inline(always)]
     pub(crate) fn try_record_whole(&self, hdr_slot: u32) -> bool {
         // No gate admits `NO_HDR_SLOT`.
-        self.rounded.is_some_and(|it| it.is_exact && try_record(hdr_slot, it.whole, self.n))
+        self.whole.is_some_and(|whole| try_record(hdr_slot, whole, self.n))
     }
 
     /// Like [`Change::try_apply`], for any value.
     #[inline(never)]
     pub(crate) fn try_apply_any(self, place: Place) -> bool {
-        FastAccess::try_enter().is_some_and(|access| self.try_apply_in(&access, place))
+        FastAccess::try_enter().is_some_and(|access| self.try_apply_any_in(&access, place))
+    }
+
+    /// Like [`Change::try_apply_in`], for any value.
+    #[inline(never)]
+    fn try_apply_any_in(self, access: &FastAccess, place: Place) -> bool {
+        let (count, rest) = self.count_and_rest(place);
+        let is_counted = self.n > 0 && access.admits_scalar(place.slot) && access.try_apply(count);
+        if is_counted && let Some(value) = rest {
+            let rest = Update::AddFloat { slot: place.slot, value };
+            // A cut may have closed the gate since the first write, but it waits for this update.
+            if !access.try_apply(rest) {
+                access.apply(rest);
+            }
+        }
+        is_counted
     }
 }
 
@@ -115,13 +132,11 @@ impl Change for Observation<'_> {
 
     #[inline(always)]
     fn try_apply_in(&self, access: &FastAccess, place: Place) -> bool {
-        let (count, rest) = self.count_and_rest(place);
+        let record = |value| Update::Record { slot: place.hdr_slot, value, n: self.n };
         // A lease that has ended invalidates only the first slot.
-        let is_counted = self.n > 0 && access.admits_scalar(place.slot) && access.try_apply(count);
-        if is_counted && let Some(rest) = rest {
-            access.add_float(place.slot, rest);
-        }
-        is_counted
+        self.whole
+            .is_some_and(|it| access.admits_scalar(place.slot) && access.try_apply(record(it)))
+            || self.try_apply_any_in(access, place)
     }
 
     #[inline(always)]
@@ -140,11 +155,9 @@ impl Change for TracedObservation<'_> {
     }
 }
 
-/// Like [`ExactBuckets::round`], for a caller that rarely needs it.
-#[cold]
 #[inline(never)]
-fn round_slowly(buckets: &ExactBuckets, value: f64) -> Option<Rounded> {
-    buckets.round(value)
+fn can_round(buckets: &ExactBuckets, value: f64) -> bool {
+    buckets.round(value).is_some()
 }
 
 /// Converts `duration` to seconds as [`Observation::of_duration`] does. `as_secs_f64` rounds twice,
@@ -184,7 +197,7 @@ mod tests {
                         Observation::of_duration(&buckets, duration, 1),
                     ] {
                         assert_eq!(observation.value, seconds);
-                        assert_eq!(observation.rounded, buckets.round(seconds), "{nanos}");
+                        assert_eq!(observation.rounded(), buckets.round(seconds), "{nanos}");
                     }
                 }
             }
