@@ -343,7 +343,7 @@ impl HistogramHandle {
         hdr_buckets: &LocalHdrBuckets,
     ) {
         let hdr_slot = self.handle.series.hdr_slot.load(Ordering::Acquire);
-        let rest = sum - hdr_buckets.sum() / self.buckets().scale;
+        let rest = hdr_buckets.rest_of(sum, self.buckets().unit);
         self.handle.apply(|slot| {
             let cells = slot + 1..slot + self.metric().value_type.slot_count() as u32;
             let omitted =

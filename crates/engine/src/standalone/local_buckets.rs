@@ -3,6 +3,7 @@
 //! The buffer has the values that the shared histogram will count in its HDR buckets.
 
 use super::series::{HDR_PRECISION, Series};
+use crate::Unit;
 use crate::registry::allocation::NO_HDR_SLOT;
 use std::collections::HashMap;
 use std::sync::atomic::Ordering;
@@ -73,9 +74,12 @@ impl LocalHdrBuckets {
         self.buckets.values().flat_map(to_values).filter(|(_, n)| *n > 0)
     }
 
-    /// Returns what the [updates](Self::updates) add to the sum of the HDR buckets.
-    pub(super) fn sum(&self) -> f64 {
-        self.values().map(|(value, n)| u128::from(value) * u128::from(n)).sum::<u128>() as f64
+    /// Returns what is left of `sum` without the [updates](Self::updates) of HDR buckets of `unit`.
+    pub(super) fn rest_of(&self, sum: f64, unit: Unit) -> f64 {
+        let held: u128 = self.values().map(|(value, n)| u128::from(value) * u128::from(n)).sum();
+        // `held` may have too many digits for a float.
+        let divisor = u128::from(unit.divisor());
+        sum - (held / divisor) as f64 - (held % divisor) as f64 / divisor as f64
     }
 
     /// Returns updates that add the buffered counts to the HDR buckets in `slot`.

@@ -380,9 +380,15 @@ impl StandaloneSeries for Series {
             Type::FloatCounter => {
                 pairs.all(|(new, old)| f64::from_bits(new) >= f64::from_bits(old))
             }
-            // Skip the sum, which can decrease.
-            Type::Histogram(_) => {
-                pairs.skip(1).all(|(new, old)| new >= old)
+            Type::Histogram(bounds) => {
+                // The old series may have counted in its cells what the new one has in HDR buckets.
+                let [new_cells, old_cells] = [self, old].map(|series| {
+                    let hdr_slot = series.hdr_slot.load(Ordering::Acquire) as usize;
+                    FloatTotals::in_cut(cutter, series.slot as usize, hdr_slot, bounds)
+                        .to_cells(bounds, self.metric.buckets.unit)
+                });
+                // Skip the sum, which can decrease.
+                new_cells.iter().zip(&old_cells).skip(1).all(|(new, old)| new >= old)
                     && self.has_hdr_counts_at_least(old, cutter)
             }
             _ => pairs.all(|(new, old)| new >= old),

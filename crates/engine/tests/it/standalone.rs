@@ -173,3 +173,31 @@ fn each_value_of_a_histogram_counts_once_wherever_it_is_stored() {
     assert_eq!(exported.explicit().unwrap().cumulative(), bounds.map(up_to));
     assert_eq!((exported.count(), exported.sum_exported()), (count, series.sum()));
 }
+
+#[test]
+fn a_sum_of_integers_has_no_fraction_and_positive_values_never_lower_a_sum() {
+    let registry = Registry::new();
+    let included = |name: &str| {
+        let series = Metric::new_series(Type::Histogram([1.0].into()), (), NO_LABELS);
+        let (name, help) = (name.to_owned(), "Sizes.".to_owned());
+        let description = Description { name, help, constant_labels: vec![], label_names: vec![] };
+        let inclusion = Inclusion::new(&registry, Metric::One(series.clone()), description);
+        (HistogramHandle::from(series), inclusion)
+    };
+    let (sizes, _inclusion) = included("size");
+    sizes.observe(5_611_348_805.0);
+    assert_eq!(sizes.sum(), 5_611_348_805.0);
+    let mut hdr_buckets = LocalHdrBuckets::default();
+    hdr_buckets.observe(&sizes, 1, 4_000_000_000.0);
+    hdr_buckets.observe(&sizes, 1, 4_000_000_001.0);
+    sizes.add_buckets(8_000_000_001.0, [0, 2].into_iter(), &hdr_buckets);
+    assert_eq!(sizes.sum(), 13_611_348_806.0);
+
+    let (waits, _inclusion) = included("wait");
+    waits.observe(9e6);
+    let sum_after_a_tiny_value = |_| {
+        waits.observe(0.999e-9);
+        waits.sum()
+    };
+    assert!((0..2_000).map(sum_after_a_tiny_value).is_sorted());
+}

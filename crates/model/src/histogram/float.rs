@@ -54,13 +54,14 @@ impl<'a> FloatTotals<'a> {
 
     /// Returns the sum of the values in the exported unit. `unit` is that of the HDR buckets.
     pub fn sum(self, unit: Unit) -> f64 {
-        let (sum, divisor) = (self.counts.map_or(0, SharedCounts::sum), unit.divisor());
-        if sum < 1 << f64::MANTISSA_DIGITS {
-            return sum as u64 as f64 / divisor as f64 + self.rest();
-        }
-        // Converting so large a sum would round it, and a sum of integers could get a fraction.
-        let (whole, fraction) = (sum / u128::from(divisor), sum % u128::from(divisor));
-        whole as f64 + (fraction as f64 / divisor as f64 + self.rest())
+        let (sum, divisor) = (self.counts.map_or(0, SharedCounts::sum), unit.divisor() as f64);
+        // The result is rounded only once. Otherwise a sum of integers could get a fraction, and a
+        // positive value could lower the sum, which would look like a reset.
+        let rounded = sum as f64;
+        let quotient = rounded / divisor;
+        let rounding = sum.wrapping_sub(rounded as u128) as i128 as f64;
+        let remainder = (-quotient).mul_add(divisor, rounded) + rounding;
+        quotient + (remainder / divisor + self.rest())
     }
 
     /// Returns the number of values up to each of `bounds`. `unit` is that of the HDR buckets.

@@ -108,13 +108,16 @@ impl ExactBuckets {
     pub(crate) fn round(&self, value: f64) -> Option<Rounded> {
         let exact = value * self.scale;
         let mut whole = round(exact)?;
+        // So large a product is rounded, which would give a sum of integers a fraction.
+        if whole >> f64::MANTISSA_DIGITS != 0 && value.fract() == 0.0 {
+            whole = value as u64 * self.unit.divisor();
+        }
         let bucket = self.bounds.bucket(value);
         let &[start, end] = self.starts.get(bucket..)?.first_chunk()?;
         if !(start..end).contains(&whole) {
             whole = round_into(exact, whole, start, end)?;
         }
-        // A signed integer is quicker to convert.
-        Some(Rounded { whole, is_exact: (exact - whole as i64 as f64).abs() <= exact * NEGLIGIBLE })
+        Some(Rounded { whole, is_exact: (exact - whole as f64).abs() <= exact * NEGLIGIBLE })
     }
 }
 
