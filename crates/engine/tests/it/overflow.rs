@@ -263,3 +263,24 @@ fn a_gauge_gets_no_series_while_it_has_a_refused_guard() {
         assert_eq!(lines(&engine), [r#"open{id="1"} 1"#]);
     });
 }
+
+#[test]
+fn refused_guards_affect_only_their_own_family() {
+    run_isolated(|| {
+        let registry = Registry::new();
+        let engine = manual_engine(&registry);
+        let family = |name, limit| -> FamilyOf<IntGauge, u32> {
+            registry.metric(name, "Help.").keys(["id"]).limit(limit).family_of().unwrap()
+        };
+        let (flooded, open) = (family("flooded", 1), family("open", 500));
+        let _refused = Vec::from_iter((0..10_000).map(|id| flooded.at(id).track(1)));
+        (0..=500).for_each(|id| open.at(id).set(0));
+        open.clear();
+        engine.refresh();
+        let _guards = Vec::from_iter((1_000..1_400).map(|id| open.at(id).track(1)));
+        let lines = lines(&engine);
+        let counted = lines.iter().filter(|line| line.starts_with("open") && line.ends_with(" 1"));
+        // The one refused value shares its cell with at most a few others.
+        assert!(counted.count() >= 398, "{lines:?}");
+    });
+}

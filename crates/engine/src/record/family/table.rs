@@ -130,8 +130,11 @@ impl SeriesTable {
     pub(super) fn own(&self, hash: u64, values: &[Packed<'_>], format: Format<'_>) -> OwnedSeries {
         let family = &*self.family;
         let guard = family.acquire_slowly(hash, values, format, Purpose::Reference);
-        if family.refuses(Purpose::Reference) && family.is_overflow(&guard) {
-            return OwnedSeries::refused(family.refuse_guard(hash));
+        if family.refuses(Purpose::Reference)
+            && family.is_overflow(&guard)
+            && let Some(refused) = family.refuse_guard(hash)
+        {
+            return OwnedSeries::refused(refused);
         }
         OwnedSeries::new(guard.place(), self.storage(), Some(&guard))
     }

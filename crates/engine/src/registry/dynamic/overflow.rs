@@ -22,9 +22,10 @@ use super::format::{Format, with_texts};
 use super::insert::{Purpose, new_series};
 use super::key::{Field, Packed, is_key, key_of};
 use super::lost_changes::LostChanges;
+use super::refused_guards::{RefusedGuard, RefusedGuards};
 use super::{DynamicFamily, MemberList, MemberState, hash_of};
 use crate::Kind;
-use crate::limits::{MAX_LABEL_VALUE_BYTES, MAX_LABELS, MAX_OVERFLOW_SERIES};
+use crate::limits::{DEFAULT_FAMILY_LIMIT, MAX_LABEL_VALUE_BYTES, MAX_LABELS, MAX_OVERFLOW_SERIES};
 use crate::options::Encoding;
 use crate::registry::allocation::Allocation;
 use crate::registry::registration::Flag;
@@ -53,6 +54,8 @@ pub(super) struct Overflowed {
     hashes: Option<BloomFilter>,
     /// For gauges.
     lost_changes: Option<LostChanges>,
+    /// For gauges.
+    refused_guards: Option<Arc<RefusedGuards>>,
 }
 
 #[derive(Debug)]
@@ -109,6 +112,16 @@ impl DynamicFamily {
     pub(super) fn is_unknown(&self, hash: u64) -> bool {
         self.lost_changes().is_some_and(|changes| !changes.is_settled(hash))
             || self.has_refused_guards(hash)
+    }
+
+    /// Records that a guard of a gauge has found no series for the label values with `hash`.
+    pub(crate) fn refuse_guard(&self, hash: u64) -> Option<RefusedGuard> {
+        Some(self.overflowed.get()?.refused_guards.as_ref()?.add(hash))
+    }
+
+    fn has_refused_guards(&self, hash: u64) -> bool {
+        let guards = self.overflowed.get().and_then(|it| it.refused_guards.as_ref());
+        guards.is_some_and(|guards| guards.contains(hash))
     }
 
     pub(super) fn lost_changes(&self) -> Option<&LostChanges> {
@@ -263,11 +276,14 @@ impl DynamicFamily {
                 tables.overflowed_families.push(Arc::downgrade(&entry.family));
             }
             let is_gauge = self.definition.kind == Kind::Gauge;
+            // An invalid label value overflows long before the family is full.
+            let size = members.states.len().max(self.limit().min(DEFAULT_FAMILY_LIMIT));
             Box::new(Overflowed {
                 series: Table::new(),
                 len: AtomicUsize::new(0),
-                hashes: needs_balancing.then(|| BloomFilter::for_members(members.states.len())),
-                lost_changes: is_gauge.then(|| LostChanges::for_members(members.states.len())),
+                hashes: needs_balancing.then(|| BloomFilter::for_members(size)),
+                lost_changes: is_gauge.then(|| LostChanges::for_members(size)),
+                refused_guards: is_gauge.then(|| RefusedGuards::for_members(size)),
             })
         })
     }

@@ -1,50 +1,51 @@
-//! Counts the live guards that full families of gauges have [refused](super::overflow).
+//! Counts the live guards that a full family of gauges has [refused](super::overflow).
 //!
-//! A series that is created during the life of such a guard would lack its amount. A guard can
-//! outlive its family, and must not allocate, so the counts are in a table of the process. Label
-//! values that share a cell wait for each other's guards.
+//! A series that is created during the life of such a guard would lack its amount. A guard must not
+//! allocate, so the counts are in a fixed table. Label values that share a cell wait for each other's
+//! guards.
 
-use super::DynamicFamily;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-const CELL_COUNT: usize = 1 << 16;
-
-/// Relaxed: a cell guards no other data. A lookup sees the refusals that happened before it.
-static CELLS: [AtomicU32; CELL_COUNT] = [const { AtomicU32::new(0) }; CELL_COUNT];
+/// The counts of one family. Its guards share them, because a guard can outlive its family.
+// Relaxed: a cell guards no other data. A lookup sees the refusals that happened before it.
+#[derive(Debug)]
+pub(super) struct RefusedGuards(Box<[AtomicU32]>);
 
 /// Counts as a refused guard until it is dropped.
 #[derive(Debug)]
-pub(crate) struct RefusedGuard(&'static AtomicU32);
+pub(crate) struct RefusedGuard {
+    guards: Arc<RefusedGuards>,
+    hash: u32,
+}
 
 impl Drop for RefusedGuard {
-    #[inline(always)]
+    // Out of line, so that the code that drops other guards stays small.
+    #[cold]
+    #[inline(never)]
     fn drop(&mut self) {
-        release(self.0);
+        self.guards.cell(self.hash).fetch_sub(1, Ordering::Relaxed);
     }
 }
 
-/// Out of line, so that the code that drops other guards stays small.
-#[cold]
-#[inline(never)]
-fn release(cell: &AtomicU32) {
-    cell.fetch_sub(1, Ordering::Relaxed);
-}
+impl RefusedGuards {
+    /// Returns two cells for each of a family's `members`, and at least 8,192.
+    pub(super) fn for_members(members: usize) -> Arc<RefusedGuards> {
+        Arc::new(RefusedGuards((0..(2 * members).max(8_192)).map(|_| AtomicU32::new(0)).collect()))
+    }
 
-impl DynamicFamily {
-    fn guard_cell(&self, hash: u64) -> &'static AtomicU32 {
-        // The slot separates the families that have the same label values.
-        &CELLS[(hash as usize ^ self.overflow.slot()) % CELL_COUNT]
+    fn cell(&self, hash: u32) -> &AtomicU32 {
+        &self.0[hash as usize % self.0.len()]
     }
 
     /// Records that a guard for the label values with `hash` has found no series.
-    pub(crate) fn refuse_guard(&self, hash: u64) -> RefusedGuard {
-        let cell = self.guard_cell(hash);
-        cell.fetch_add(1, Ordering::Relaxed);
-        RefusedGuard(cell)
+    pub(super) fn add(self: &Arc<Self>, hash: u64) -> RefusedGuard {
+        self.cell(hash as u32).fetch_add(1, Ordering::Relaxed);
+        RefusedGuard { guards: self.clone(), hash: hash as u32 }
     }
 
     /// Whether a refused guard for the label values with `hash` may still exist.
-    pub(super) fn has_refused_guards(&self, hash: u64) -> bool {
-        self.lost_changes().is_some() && self.guard_cell(hash).load(Ordering::Relaxed) != 0
+    pub(super) fn contains(&self, hash: u64) -> bool {
+        self.cell(hash as u32).load(Ordering::Relaxed) != 0
     }
 }

@@ -165,8 +165,10 @@ impl DynamicFamily {
             Kind::Gauge => {
                 entry.was_changed_by_lookup |= is_touched || is_visited;
                 let belongs_to_handles = entry.had_handle && !entry.was_changed_by_lookup;
-                // A gauge that guards count in is idle at zero, like an up-down counter.
-                !(belongs_to_handles || entry.member.lends_slots() && value == 0)
+                // A gauge that guards count in is idle at zero, like an up-down counter. One that
+                // began as NaN never gets there.
+                let is_at_rest = value == 0 || f64::from_bits(value).is_nan();
+                !(belongs_to_handles || entry.member.lends_slots() && is_at_rest)
             }
             _ => false,
         };
