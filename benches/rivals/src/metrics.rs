@@ -12,7 +12,9 @@
 
 use std::sync::OnceLock;
 
-use metrics::{Counter, Gauge, Histogram, Recorder, counter, gauge, histogram, with_local_recorder};
+use metrics::{
+    Counter, Gauge, Histogram, Recorder, counter, gauge, histogram, with_local_recorder,
+};
 use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle, PrometheusRecorder};
 
 use crate::workloads::application::{Group, Library, Register, register};
