@@ -1,9 +1,8 @@
 //! Converts an external histogram to the bucket layout of an existing metric with the same name, so
 //! that it can become a series of that metric.
 //!
-//! The count, the sum and the counts at shared bounds are preserved. For HDR buckets, the values of
-//! each received bucket are [spread] evenly over it, so a quantile is the one that Prometheus
-//! interpolates from the received bounds. For explicit bounds, they count at their upper bound.
+//! The count and the sum are preserved. A value that is known only by its bucket is treated as that
+//! bucket's upper bound.
 
 use crate::limits::MAX_JSON_COUNT;
 use crate::{Definition, HistogramSnapshot, Kind};
@@ -12,9 +11,6 @@ use tachometer_model::definition::{DefinitionExt as _, recorded_bounds, shape_of
 use tachometer_model::snapshot::histogram::HistogramExt as _;
 use tachometer_model::snapshot::histogram::parts::{Parts, Sums};
 use tachometer_model::splits::splits_of;
-
-/// The values of a received bucket are spread over `1 << SPREAD_BITS` points.
-const SPREAD_BITS: u32 = 6;
 
 /// Returns a histogram in the unit of `target` from untrusted pairs of an upper bound and a
 /// cumulative count. Bounds that do not ascend are skipped, and the counts are made to agree with
@@ -93,14 +89,9 @@ fn to_hdr(
     let mut buckets = Vec::<(usize, u64)>::new();
     let mut pieces = Vec::new();
     let above_all_bounds = splits.bounds().last().map_or(0, |last| last.saturating_add(1));
-    let values = histogram.buckets().flat_map(|(low, high, count)| {
+    for (low, high, count) in histogram.buckets() {
         // The values of the last bucket are not known to be below any bound of `target`.
         let value = if high == u64::MAX { low.max(above_all_bounds) } else { high };
-        let is_point =
-            high == u64::MAX || bucket_layout.ordinal(low) == bucket_layout.ordinal(high);
-        spread(if is_point { value } else { low.min(high) }, value, count)
-    });
-    for (value, count) in values {
         pieces.extend(splits.exceeded_by(value).map(|above| Piece { above, count }));
         let ordinal = bucket_layout.ordinal(value);
         match buckets.last_mut() {
@@ -126,20 +117,4 @@ fn to_hdr(
         Ok(()) => next,
         Err(_) => converted,
     }
-}
-
-/// Spreads `count` values evenly from `low` to `high`, and returns each point with its count, in
-/// ascending order.
-///
-/// The points get their values in turn, so no count falls when `count` rises. The turns are in
-/// bit-reversed order from `high` down, which also keeps a few values evenly spaced.
-#[inline]
-fn spread(low: u64, high: u64, count: u64) -> impl Iterator<Item = (u64, u64)> {
-    let points = 1_u64 << SPREAD_BITS;
-    (0..points).rev().filter_map(move |steps| {
-        let turn = steps.reverse_bits() >> (u64::BITS - SPREAD_BITS);
-        let count = count / points + u64::from(turn < count % points);
-        let distance = (u128::from(high - low) * u128::from(steps)) >> SPREAD_BITS;
-        (count > 0).then_some((high - distance as u64, count))
-    })
 }

@@ -230,7 +230,7 @@ fn a_histogram_that_joins_a_timing_keeps_its_counts_at_their_common_bounds() {
         let exported = render_text(&engine);
         // The values above 5 s are not known to be below any higher bound.
         let higher = [("10.0", 111 * n), ("3600.0", 111 * n), ("+Inf", 1_111 * n)];
-        for (bound, count) in [[("1.0", n), ("5.0", 111 * n)].as_slice(), &higher].concat() {
+        for (bound, count) in [[("1.0", n), ("2.5", 11 * n), ("5.0", 111 * n)], higher].concat() {
             let line = format!("job_seconds_bucket{{le=\"{bound}\"}} {count}\n");
             assert!(exported.contains(&line), "no {line} in {exported}");
         }

@@ -89,21 +89,3 @@ fn inconsistent_buckets_join_a_histogram_with_their_total_count() {
     fixture.advance(1);
     assert_eq!(waits_of(&fixture, "a").0, 5);
 }
-
-#[test]
-fn joined_buckets_have_the_quantiles_that_their_bounds_give() {
-    let fixture = Fixture::new();
-    record(&fixture, 1);
-    let body = "# TYPE wait_seconds histogram\nwait_seconds_bucket{le=\"0.1\"} 0\n\
-        wait_seconds_bucket{le=\"1\"} 1000\nwait_seconds_bucket{le=\"+Inf\"} 1000\n\
-        wait_seconds_count 1000\nwait_seconds_sum 550\n";
-    target(&fixture, "a")(PageFormat::Text, body.as_bytes());
-    fixture.advance(1);
-    assert_eq!(waits_of(&fixture, "a"), (1_000, 550_000_000_000));
-    let now = fixture.engine.refresh();
-    let waits = now.histogram_with("wait_seconds", &[("source", "a")]).unwrap();
-    for (quantile, expected_ms) in [(0.1, 190), (0.5, 550), (0.9, 910)] {
-        let found_ms = waits.quantile(quantile).unwrap() / 1_000_000;
-        assert!(found_ms.abs_diff(expected_ms) <= 25, "{quantile}: {found_ms} ms");
-    }
-}
