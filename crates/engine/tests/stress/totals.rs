@@ -162,16 +162,16 @@ fn a_handle_reads_the_updates_of_its_own_open_group() {
         let engine = Engine::builder().registry(&registry).interval(NEVER).start().unwrap();
         let misses = AtomicU64::new(0);
         let jobs = registry.counter("jobs_total", "Jobs.").unwrap();
-        let scores = registry.metric("scores", "Scores.").float_histogram(&[0.0]).unwrap();
-        let read = || [jobs.value(), scores.count(), scores.sum() as u64];
+        let work = registry.metric("work_total", "Work.").float_counter().unwrap();
+        let read = || [jobs.value(), work.value() as u64];
         let steps = std::sync::Mutex::new(0);
         let step = || {
             let mut steps = steps.lock().unwrap();
             let _group = group();
             jobs.inc();
-            scores.record(1.0);
+            work.add(1.0);
             *steps += 1;
-            misses.fetch_add(u64::from(read() != [*steps; 3]), Ordering::Relaxed);
+            misses.fetch_add(u64::from(read() != [*steps; 2]), Ordering::Relaxed);
         };
         while_running(200, &step, |_| drop(engine.refresh()));
         assert_eq!(misses.into_inner(), 0);
