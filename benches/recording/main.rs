@@ -39,6 +39,11 @@ fn measure(tables: &mut Tables, way: &Way, engine: &Engine, count: usize) -> Res
         tables.time(place, |calls| {
             before.get_or_insert_with(|| {
                 threads.time(1);
+                // Series that belonged to earlier threads take a few snapshots to end, and would
+                // otherwise lower the total in between.
+                for _ in 0..4 {
+                    engine.refresh();
+                }
                 (engine.refresh(), threads.calls().iter().sum::<u64>())
             });
             threads.time(calls)
