@@ -6,8 +6,8 @@
 //! reading. A snapshot that is requested is a scrape too, and calls the collector.
 //!
 //! Of two readings that overlap, either can have the higher counts. A counter must not fall from one
-//! snapshot to the next, so a reading of `gather` serves only if it began after the previous reading
-//! had ended.
+//! snapshot to the next, so a reading serves only if it began after the previous one had ended, and
+//! only until a snapshot of any engine has shown another.
 
 use crate::core::Collector;
 use crate::proto::MetricFamily;
@@ -28,7 +28,8 @@ pub(super) struct Reader {
 }
 
 struct Reading {
-    families: Vec<MetricFamily>,
+    /// `None` if a snapshot has shown a reading that could not take its place.
+    families: Option<Vec<MetricFamily>>,
     /// How often `families` was replaced.
     version: u64,
     serves_until: Instant,
@@ -36,11 +37,15 @@ struct Reading {
 
 impl Reading {
     fn expired() -> Reading {
-        Reading { families: Vec::new(), version: 0, serves_until: Instant::now() }
+        Reading { families: None, version: 0, serves_until: Instant::now() }
     }
 
-    fn replace(&mut self, families: &[MetricFamily]) {
-        self.families = families.to_vec();
+    fn is_recent(&self) -> bool {
+        Instant::now() < self.serves_until
+    }
+
+    fn replace(&mut self, families: Option<&[MetricFamily]>) {
+        self.families = families.map(<[_]>::to_vec);
         self.version += 1;
     }
 }
@@ -68,7 +73,7 @@ impl Reader {
         let families = self.collector.collect();
         if let Some(latest) = &mut *self.latest.lock() {
             if latest.version == version {
-                latest.replace(&families);
+                latest.replace(Some(&families));
             }
             latest.serves_until = after(READING_LIFETIME);
         }
@@ -76,16 +81,19 @@ impl Reader {
     }
 
     pub(super) fn read_for_snapshot(&self) -> Vec<MetricFamily> {
-        if is_periodic_snapshot()
-            && let Some(latest) = &*self.latest.lock()
-            && Instant::now() < latest.serves_until
-        {
-            return latest.families.clone();
-        }
+        let version = match &*self.latest.lock() {
+            Some(latest @ Reading { families: Some(families), .. })
+                if is_periodic_snapshot() && latest.is_recent() =>
+            {
+                return families.clone();
+            }
+            latest => latest.as_ref().map(|latest| latest.version),
+        };
         let families = self.collector.collect();
         // The snapshot shows this reading, so later ones must not return to an earlier reading.
         if let Some(latest) = &mut *self.latest.lock() {
-            latest.replace(&families);
+            let can_serve = Some(latest.version) == version && latest.is_recent();
+            latest.replace(can_serve.then_some(&families));
         }
         families
     }

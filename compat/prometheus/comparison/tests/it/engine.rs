@@ -6,7 +6,7 @@ use ours14::core::{Collector, Desc, Describer};
 use ours14::proto::{Metric, MetricFamily, MetricType, Quantile};
 use ours14::*;
 use std::sync::Mutex;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use tachometer_engine::Engine;
 
 /// Returns a `prometheus` registry and a manual engine that includes it. The registry is included
@@ -455,4 +455,38 @@ fn a_gather_that_a_snapshot_overtakes_does_not_turn_later_snapshots_back() {
         }
         assert_eq!(engine.snapshot().gauge("total"), Ok(total as f64));
     }
+}
+
+#[test]
+fn a_snapshot_that_another_engine_overtakes_does_not_turn_that_engine_back() {
+    static TOTAL: AtomicU64 = AtomicU64::new(1);
+    static PAUSES_NEXT: AtomicBool = AtomicBool::new(false);
+    static PAUSE: std::sync::Barrier = std::sync::Barrier::new(2);
+    let ((registry, slow), target) = (included_registry(), tachometer_engine::Registry::new());
+    registry.include_in(&target);
+    let read = Box::new(|| {
+        let total = TOTAL.load(Ordering::Relaxed);
+        if PAUSES_NEXT.swap(false, Ordering::Relaxed) {
+            PAUSE.wait();
+            PAUSE.wait();
+        }
+        total as f64
+    });
+    registry.register(Box::new(PullingGauge::new("total", "Help.", read).unwrap())).unwrap();
+    assert_eq!(registry.gather().len(), 1);
+    let interval = std::time::Duration::from_millis(10);
+    let fast = Engine::builder().registry(&target).interval(interval).start().unwrap();
+    PAUSES_NEXT.store(true, Ordering::Relaxed);
+    std::thread::scope(|threads| {
+        threads.spawn(|| slow.refresh());
+        PAUSE.wait();
+        TOTAL.store(2, Ordering::Relaxed);
+        while fast.refresh().gauge("total") != Ok(2.0) {}
+        PAUSE.wait();
+    });
+    let later = fast.snapshot().generation() + 3;
+    while fast.snapshot().generation() < later {
+        std::thread::sleep(interval);
+    }
+    assert_eq!(fast.snapshot().gauge("total"), Ok(2.0));
 }
