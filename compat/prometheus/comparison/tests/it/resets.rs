@@ -179,6 +179,23 @@ fn a_histogram_refilled_with_different_values_restarts() {
 }
 
 #[test]
+fn a_histogram_continues_when_it_is_refilled_with_values_from_before_its_first_snapshot() {
+    let registry = Registry::new();
+    let sizes = register_histogram_vec_with_registry!("sizes", "Help.", &["k"], registry).unwrap();
+    let fill = |count| (0..count).for_each(|_| sizes.with_label_values(&["x"]).observe(0.375));
+    fill(10);
+    let target = tachometer_engine::Registry::new();
+    registry.include_in(&target);
+    let engine = crate::manual_engine(&target);
+    let first = engine.refresh();
+    sizes.reset();
+    fill(11);
+    engine.refresh();
+    let added = engine.refresh().since(&first).histogram("sizes").unwrap();
+    assert_eq!((added.count(), added.sum_exported()), (1, 0.375));
+}
+
+#[test]
 fn a_delta_continues_when_a_float_counter_joins_an_integer_one() {
     let (registry, engine) = included_registry();
     let options = |kind| Opts::new("jobs", "Help.").const_label("kind", kind);

@@ -183,8 +183,7 @@ mod tests {
 
     #[test]
     fn a_duration_is_recorded_like_its_seconds() {
-        // A float holds every number of nanoseconds up to several days.
-        let powers = (-9..20).map(|exponent| 2_f64.powi(exponent));
+        let powers = (-9..35).map(|exponent| 2_f64.powi(exponent));
         let bounds = Vec::from_iter(powers.flat_map(|power| [power.next_down(), power]));
         for unit in [Unit::Nanoseconds, Unit::None] {
             let buckets = ExactBuckets::new(&bounds, unit);
