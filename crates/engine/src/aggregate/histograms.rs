@@ -19,7 +19,7 @@ use tachometer_kernel::histogram::{Extremes, SharedCounts};
 use tachometer_kernel::prefetch;
 use tachometer_model::definition::{DefinitionExt as _, are_default_bounds, is_histogram};
 use tachometer_model::external::{StoreIndex, StoreReader, VersionedHistogram};
-use tachometer_model::histogram::float::{FloatTotals, cell_count};
+use tachometer_model::histogram::float::{FloatTotals, cells_in_cut};
 use tachometer_model::layout::{FamilyLayout, Layout, SeriesLayout, ValueSource};
 use tachometer_model::snapshot::bucket_delta::BucketDeltas;
 use tachometer_model::snapshot::columns::{Columns, HistogramRow, SpareRows};
@@ -124,7 +124,7 @@ pub(super) fn read(
                 if let Some(Some(upcoming)) = sources.histograms.get(index + prefetch::BATCH)
                     && let ValueSource::Buckets { slot, .. } = upcoming.source
                 {
-                    prefetch::slice(cells(cutter, family, slot));
+                    prefetch::slice(cells_in_cut(cutter, slot, family.definition.bounds()));
                 }
                 check(hdr_slot as usize, Some(slot));
             }
@@ -149,11 +149,6 @@ pub(super) fn read(
     columns.spare_rows = SpareRows::default();
 }
 
-/// Returns the cells of the float histogram that begins at `slot`.
-fn cells<'a>(cutter: &'a Cutter, family: &FamilyLayout, slot: usize) -> &'a [u64] {
-    cutter.scalars(slot..slot + cell_count(family.definition.bounds()))
-}
-
 /// Returns the number of values that the HDR buckets of `histogram` omit.
 fn omitted_count(histogram: &HistogramSnapshot) -> u64 {
     histogram.count().wrapping_sub(histogram.counts().count())
@@ -171,7 +166,8 @@ struct ChangedRow<'a> {
 
 impl ChangedRow<'_> {
     fn cells<'a>(&self, cutter: &'a Cutter) -> &'a [u64] {
-        self.first_cell.map_or(&[], |slot| cells(cutter, self.family, slot))
+        self.first_cell
+            .map_or(&[], |slot| cells_in_cut(cutter, slot, self.family.definition.bounds()))
     }
 
     /// Returns the version of the row's values in the last cut. Cells have no version of their own.

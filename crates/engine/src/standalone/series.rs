@@ -276,14 +276,17 @@ impl Series {
     /// call. This makes a cut if the histogram has HDR buckets.
     pub fn count(&self) -> u64 {
         if self.hdr_slot().is_some() || self.locked_values.is_some() {
-            return self.histogram().count;
+            return self.read_totals(|totals| totals.count());
         }
         self.latest(self.slots().start + 1..self.slots().end)
     }
 
     /// Like [`Series::count`], for the sum of the values.
     pub fn sum(&self) -> f64 {
-        if self.hdr_slot().is_some() { self.histogram().sum } else { f64::from_bits(self.bits()) }
+        if self.hdr_slot().is_some() {
+            return self.read_totals(|totals| totals.sum(self.metric.buckets.unit));
+        }
+        f64::from_bits(self.bits())
     }
 
     /// Whether this is a counter or histogram that is not zero.
@@ -302,17 +305,21 @@ impl Series {
     /// Returns the contents of a histogram. This makes a cut if the histogram may have been updated
     /// since the last cut.
     pub fn histogram(&self) -> HistogramValue {
+        self.read_totals(|totals| self.value_of(totals))
+    }
+
+    fn read_totals<T>(&self, read: impl FnOnce(FloatTotals<'_>) -> T) -> T {
         if let Some(cells) = self.lock_values() {
-            return self.value_of(FloatTotals { counts: None, cells: &cells });
+            return read(FloatTotals { counts: None, cells: &cells });
         }
         let mut cutter = locks::cutter();
         let is_complete = self.cut_if_pending(&mut cutter);
         // If the cut is incomplete, add the pending updates of each slot, although the slots may
         // then be inconsistent with each other.
-        let read = |slot| if is_complete { cutter.scalar(slot) } else { cutter.latest(slot) };
-        let cells = Vec::from_iter(self.slots().map(read));
+        let cell = |slot| if is_complete { cutter.scalar(slot) } else { cutter.latest(slot) };
+        let cells = Vec::from_iter(self.slots().map(cell));
         let counts = self.hdr_slot().and_then(|slot| cutter.counts(slot));
-        self.value_of(FloatTotals { counts, cells: &cells })
+        read(FloatTotals { counts, cells: &cells })
     }
 
     /// Makes a cut if updates may be pending, which only cells can rule out. Returns whether the

@@ -26,12 +26,17 @@ pub fn cell_count(bounds: &[f64]) -> usize {
     bounds.len() + 2
 }
 
+/// Returns the cells in the last cut of the series that begins at `slot`.
+#[inline]
+pub fn cells_in_cut<'a>(cutter: &'a Cutter, slot: usize, bounds: &[f64]) -> &'a [u64] {
+    cutter.scalars(slot..slot + cell_count(bounds))
+}
+
 impl<'a> FloatTotals<'a> {
     /// Returns the totals in the last cut of the series whose cells begin at `slot`.
     #[inline]
     pub fn in_cut(cutter: &'a Cutter, slot: usize, hdr_slot: usize, bounds: &[f64]) -> Self {
-        let cells = cutter.scalars(slot..slot + cell_count(bounds));
-        FloatTotals { counts: cutter.counts(hdr_slot), cells }
+        FloatTotals { counts: cutter.counts(hdr_slot), cells: cells_in_cut(cutter, slot, bounds) }
     }
 
     /// Returns the number of values that the HDR buckets omit.
