@@ -180,10 +180,12 @@ fn whole_nanos(duration: Duration) -> Option<u64> {
 mod tests {
     use super::*;
     use crate::Unit;
+    use tachometer_model::definition::to_recorded_unit;
 
     #[test]
     fn a_duration_is_recorded_like_its_seconds() {
-        let powers = (-9..35).map(|exponent| 2_f64.powi(exponent));
+        // A float holds every number of nanoseconds up to several days.
+        let powers = (-9..20).map(|exponent| 2_f64.powi(exponent));
         let bounds = Vec::from_iter(powers.flat_map(|power| [power.next_down(), power]));
         for unit in [Unit::Nanoseconds, Unit::None] {
             let buckets = ExactBuckets::new(&bounds, unit);
@@ -197,6 +199,30 @@ mod tests {
                     ] {
                         assert_eq!(observation.value, seconds);
                         assert_eq!(observation.rounded(), buckets.round(seconds), "{nanos}");
+                    }
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn a_long_duration_is_on_its_side_of_each_bound() {
+        let bounds = Vec::from_iter((20..35).map(|exponent| 2_f64.powi(exponent)));
+        for unit in [Unit::Nanoseconds, Unit::None] {
+            let buckets = ExactBuckets::new(&bounds, unit);
+            for &bound in &bounds {
+                // The float that follows a bound of 2³⁴ s is 4 µs longer.
+                let at_bound = bound as u64 * 1_000_000_000;
+                for nanos in [at_bound - 10_000, at_bound, at_bound + 10_000] {
+                    for observation in [
+                        Observation::of_nanos(&buckets, nanos, 1),
+                        Observation::of_duration(&buckets, Duration::from_nanos(nanos), 1),
+                    ] {
+                        let is_counted = match observation.rounded() {
+                            Some(rounded) => rounded.whole <= to_recorded_unit(bound, unit),
+                            None => observation.value <= bound,
+                        };
+                        assert_eq!(is_counted, nanos <= at_bound, "{nanos}");
                     }
                 }
             }
