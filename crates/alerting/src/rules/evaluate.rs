@@ -89,7 +89,7 @@ impl RuleContext<'_> {
             return Ok(RuleOutput::default());
         }
         // The rules of bundles must page with a short history too, as they do after each start.
-        if state.reads_dropped_samples && !self.is_from_bundle {
+        if state.reads_dropped_samples && (!self.is_from_bundle || state.serves_no_page) {
             return Err(DROPPED_SAMPLES.to_owned());
         }
         let (time_ms, settings) = (self.query_time_ms, &self.settings.query);

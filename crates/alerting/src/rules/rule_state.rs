@@ -59,6 +59,8 @@ pub struct RuleState {
     pub(crate) beyond_retention: Option<Arc<str>>,
     /// Whether a full history has dropped samples that the rule reads.
     pub(crate) reads_dropped_samples: bool,
+    /// Whether it is known that the rule does not page, and that no page depends on it.
+    pub(crate) serves_no_page: bool,
 }
 
 impl RuleState {

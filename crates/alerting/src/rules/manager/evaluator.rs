@@ -216,6 +216,7 @@ impl Evaluator {
         }
         self.conditions.on_retention_checked(rules);
 
+        inputs::mark_pages(rules);
         let selectors =
             Vec::from_iter(rules.iter().flat_map(|(group, rule, _)| inputs::read_by(group, rule)));
         let priority = prioritize(history, inputs::selectors(rules));

@@ -34,25 +34,29 @@ pub(super) fn read_by<'a>(
     selectors.map(move |(matchers, age_ms)| (matchers, age_ms.saturating_add(offset_ms)))
 }
 
-/// Returns the selectors of `rules` and of their diagnosis.
-pub(super) fn selectors(rules: &Rules) -> RuleSelectors {
-    let all = rules.iter().map(|(group, rule, _)| (group, rule));
-    let (mut paging, others): (Vec<_>, Vec<_>) = all.partition(|(_, rule)| may_page(rule));
+/// Marks the rules that do not page, and on which no page depends.
+pub(super) fn mark_pages(rules: &mut Rules) {
+    let groups = rules.groups.iter_mut();
+    let all = groups.flat_map(|GroupState { group, rules, .. }| group.rules.iter().zip(rules));
+    let (mut paging, others): (Vec<_>, Vec<_>) = all.partition(|(rule, _)| may_page(rule));
     // A page also depends on the rules whose output it reads.
     let mut others =
-        Vec::from_iter(others.into_iter().map(|it| (it, HashSet::from([it.1.common_labels()]))));
-    let mut next = 0;
-    while let Some(&(_, reader)) = paging.get(next) {
-        let read = others.extract_if(.., |(_, output)| reads_any(&reader.query, output));
-        paging.extend(read.map(|(rule, _)| rule));
-        next += 1;
+        Vec::from_iter(others.into_iter().map(|it| (HashSet::from([it.0.common_labels()]), it)));
+    while let Some((reader, state)) = paging.pop() {
+        state.serves_no_page = false;
+        let read = others.extract_if(.., |(output, _)| reads_any(&reader.query, output));
+        paging.extend(read.map(|(_, rule)| rule));
     }
+    for (_, (_, state)) in others {
+        state.serves_no_page = true;
+    }
+}
 
+/// Returns the selectors of `rules` and of their diagnosis. Call [`mark_pages`] first.
+pub(super) fn selectors(rules: &Rules) -> RuleSelectors {
     let mut selectors = RuleSelectors::default();
-    let others = others.into_iter().map(|(rule, _)| (rule, Purpose::Rules));
-    for ((group, rule), purpose) in
-        paging.into_iter().map(|rule| (rule, Purpose::Pages)).chain(others)
-    {
+    for (group, rule, state) in rules.iter() {
+        let purpose = if state.serves_no_page { Purpose::Rules } else { Purpose::Pages };
         read_by(group, rule)
             .for_each(|(matchers, age_ms)| selectors.add(matchers, age_ms, purpose));
     }

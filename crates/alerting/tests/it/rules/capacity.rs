@@ -2,6 +2,7 @@
 
 use std::sync::{Arc, Barrier};
 use std::time::Duration;
+use tachometer::declare::{Alert, Severity};
 use tachometer::query::{Answer, Query, Settings, Source};
 use tachometer::rules::{AlertState, Evaluation, RuleFile, RuleManager, RuleObserver, Rules};
 use tachometer::{Budget, Clock as _, Counter, Engine, Gauge, History, ManualClock, Registry};
@@ -413,4 +414,42 @@ fn a_rule_fails_instead_of_counting_only_what_a_full_history_has_left() {
     assert_eq!(run(40), [Some(40.0), Some(30.0)], "a young history has lost nothing");
     assert_eq!(run(1_200), [None, Some(30.0)]);
     assert!(reports(&fixture.engine, "has dropped samples that the rule reads"));
+}
+
+tachometer::bundle! {
+    /// The same condition as a warning and as a page.
+    struct Jobs("jobs_", "Jobs") {
+        /// Jobs that have failed.
+        failed: Counter = "failed_total"
+            => alert(Alert::when("JobsFailed", "increase(jobs_failed_total[1h]) > 5")
+                   .severity(Severity::Warning)),
+               alert(Alert::when("JobsFailing", "increase(jobs_failed_total[1h]) > 50")
+                   .severity(Severity::Critical));
+    }
+}
+
+#[test]
+fn a_warning_of_a_bundle_does_not_resolve_because_a_full_history_has_dropped_its_cause() {
+    let fixture = Fixture::new(128 << 10);
+    let (noise, jobs) = (fixture.gauges("noise", 100), Jobs::register(&fixture.registry).unwrap());
+    let file = RuleFile::of_bundles("jobs.yml", &[Jobs::declaration()]).unwrap();
+    let manager = RuleManager::builder().file(file);
+    let manager = manager.start(&fixture.engine, &fixture.history).unwrap();
+    let mut random = Random::new(1);
+    let mut run = |seconds: u64| {
+        for _ in 0..seconds {
+            noise.iter().for_each(|gauge| gauge.set(f64::from_bits(random.next() >> 2)));
+            fixture.run(1);
+        }
+        let mut names = firing_names(&manager);
+        // The page's window is longer than this history can keep.
+        names.retain(|name| name != "HistoryTooSmall");
+        names
+    };
+    run(5);
+    jobs.failed.add(10);
+    assert_eq!(run(35), ["JobsFailed"]);
+    assert_eq!(run(1_200), ["JobsFailed"], "the failures are still within the hour");
+    jobs.failed.add(100);
+    assert_eq!(run(20), ["JobsFailed", "JobsFailing"], "a page needs no whole window");
 }
