@@ -83,6 +83,14 @@ pub(super) fn node_selector() -> String {
     format!("{{__name__=~\"({}).+|{mapped}\"}}", NODE_PREFIXES.join("|"))
 }
 
+/// Returns a query for `up` and the start time of the nodes' targets.
+pub(super) fn targets_query() -> String {
+    format!(
+        "{{__name__=~\"up|process_start_time_seconds\"}} and on (job, instance) {{__name__=~\"{}\"}}",
+        IDENTITIES.join("|")
+    )
+}
+
 #[derive(Default)]
 struct Metric {
     /// How much further than [`DEPTH_MS`] it reaches back.

@@ -4,7 +4,8 @@
 //! long queries. They do agree about raw samples. A [`Mirror`] fetches those with a few requests
 //! (`copy`), and restores what they lack (`series`), so that this process can evaluate the queries
 //! about the nodes, for each cluster at its newest sample (`delay`). All other queries go to the
-//! server, as all do if the copy is too large or too slow.
+//! server, as all do if the copy is too large or too slow. A server would count the nodes of an HA
+//! pair twice, so the queries about those then fail.
 
 mod copy;
 mod delay;
@@ -71,9 +72,30 @@ impl Client {
 enum State {
     /// Nothing has been copied yet, or there is no need.
     Direct,
-    /// Has the reason and the time.
-    TooLarge(String, i64),
+    TooLarge {
+        reason: String,
+        since_ms: i64,
+        /// The label of an HA pair whose servers both have the nodes' series.
+        pair_label: Option<String>,
+    },
     Copied(SampleCopy),
+}
+
+impl State {
+    fn too_large(reason: String, since_ms: i64) -> State {
+        State::TooLarge { reason, since_ms, pair_label: None }
+    }
+
+    /// Fails if the server would count each node twice.
+    fn ensure_single(&self) -> Result<(), QueryError> {
+        let State::TooLarge { reason, pair_label: Some(label), .. } = self else { return Ok(()) };
+        let reason = format!(
+            "each node would count twice: an HA pair with the label {label:?} scrapes the nodes, and \
+             their samples cannot be copied to merge them ({reason}); read from one server of the \
+             pair, or from one that removes duplicates"
+        );
+        Err(QueryError::Source { reason })
+    }
 }
 
 pub(crate) struct Mirror {
@@ -101,13 +123,19 @@ impl Mirror {
             Err(error) if exceeds_limit(&error) && matches!(*state, State::Direct) => {
                 // It can also mean that no query works.
                 client.count(OWN_PROCESS, now_ms)?;
-                *state = State::TooLarge(error.to_string(), now_ms);
+                *state = State::too_large(error.to_string(), now_ms);
             }
             Err(error) => {
                 *state = State::Direct;
                 return Err(error);
             }
             Ok(()) => {}
+        }
+        if let State::TooLarge { pair_label, .. } = &mut *state
+            && let Answer::Vector(current) =
+                client.query(&copy::targets_query(), Times::Instant(now_ms))?
+        {
+            *pair_label = series::label_of_pair(current);
         }
         *self.client.warning.lock() = client.warning.into_inner();
         Ok(())
@@ -116,7 +144,7 @@ impl Mirror {
     fn advance(&self, state: &mut State, client: &Client, now_ms: i64) -> Result<(), BackendError> {
         match state {
             // This shows whether the server can read its storage.
-            State::TooLarge(_, since_ms) if now_ms.abs_diff(*since_ms) < RETRY_MS => {
+            State::TooLarge { since_ms, .. } if now_ms.abs_diff(*since_ms) < RETRY_MS => {
                 return client.count(OWN_PROCESS, now_ms).map(drop);
             }
             // Series that have ended stay in the copy for a while.
@@ -135,7 +163,7 @@ impl Mirror {
         }
         let count = client.count(&format!("count({})", copy::node_selector()), now_ms)?;
         *state = if count > MAX_SERIES {
-            State::TooLarge(
+            State::too_large(
                 format!("they have {count} series, and the limit is {MAX_SERIES}"),
                 now_ms,
             )
@@ -161,10 +189,10 @@ impl Mirror {
 
     /// Says so if the nodes have too many samples to copy.
     pub(crate) fn exceeded_limit(&self) -> Option<String> {
-        let State::TooLarge(reason, _) = &*self.state.lock() else { return None };
+        let State::TooLarge { reason, .. } = &*self.state.lock() else { return None };
         Some(format!(
             "The samples of the nodes cannot be copied ({reason}), so the server evaluates all \
-             queries. Samples that arrive late are not judged, and the series of an HA pair are not merged."
+             queries. Samples that arrive late are not judged."
         ))
     }
 
@@ -174,7 +202,7 @@ impl Mirror {
 
     /// Whether `query` is about the nodes. Only their targets are copied, so the operator's `up == 0`
     /// must go to the server.
-    fn is_local(&self, query: &Query) -> bool {
+    fn is_about_nodes(query: &Query) -> bool {
         let mut selectors = query.selectors();
         // A rule that reads its own alerts fetches those when it needs them.
         selectors
@@ -182,8 +210,11 @@ impl Mirror {
         let parts = selectors.into_iter().map(|(matchers, ms)| Part::of(matchers, ms));
         let parts: Option<Vec<_>> = parts.collect();
         parts.is_some_and(|parts| parts.contains(&Part::Nodes) || is_of_diagnosis(query))
-            && self.has_copy()
     }
+}
+
+fn selects_nodes(matchers: &[Matcher]) -> bool {
+    Part::of(matchers, 0) == Some(Part::Nodes)
 }
 
 /// Whether a smaller request might succeed. Servers answer 422 to a query that exceeds their limits, and
@@ -215,6 +246,7 @@ impl Source for View<'_> {
             State::Copied(copy) => {
                 copy.select(client, matchers, from_ms.saturating_sub(delay_ms))?
             }
+            state if selects_nodes(matchers) => state.ensure_single().map(|()| None)?,
             _ => None,
         };
         match copied {
@@ -243,7 +275,7 @@ impl Source for Mirror {
         from_ms: i64,
         to_ms: i64,
     ) -> Result<Vec<String>, QueryError> {
-        if name == METRIC_NAME && Part::of(matchers, 0) == Some(Part::Nodes) && self.has_copy() {
+        if name == METRIC_NAME && selects_nodes(matchers) && self.has_copy() {
             let all = self.select(matchers, from_ms, to_ms)?;
             let metric = all.first().and_then(|series| series.labels().metric());
             return Ok(Vec::from_iter(metric.map(str::to_owned)));
@@ -257,7 +289,8 @@ impl Source for Mirror {
         times: Times,
         settings: &Settings,
     ) -> Option<Result<Answer, QueryError>> {
-        if self.is_local(query) {
+        let is_about_nodes = Mirror::is_about_nodes(query);
+        if is_about_nodes && self.has_copy() {
             let delays = self.delays.lock().clone();
             if delays.longest_ms() == 0 {
                 return None;
@@ -271,6 +304,12 @@ impl Source for Mirror {
                     query.range(&view, (start_ms, end_ms), step_ms, settings)
                 }
             });
+        }
+        // A query that also reads other metrics would count the nodes twice as well.
+        if (is_about_nodes || query.any_selector(|matchers, _| selects_nodes(matchers)))
+            && let Err(error) = self.state.lock().ensure_single()
+        {
+            return Some(Err(error));
         }
         let evaluate = || self.client.backend.evaluate(query, times, settings);
         match self.client.noting(evaluate) {

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use tachometer::query::{Labels, Series};
 use tachometer_query::{
-    Content, Distribution, METRIC_NAME, STALE, SampleRange, interval, is_stale,
+    Content, Distribution, InstantSample, METRIC_NAME, STALE, SampleRange, interval, is_stale,
 };
 
 /// The labels that only ever tell the servers of an HA pair apart.
@@ -139,6 +139,44 @@ fn labels_between_twins<'a>(starts: impl Iterator<Item = (&'a Labels, &'a Raw)>)
     votes.into_iter().filter(|(_, votes)| *votes > 0).map(|(name, _)| name).collect()
 }
 
+/// Returns the labels that tell the servers of a pair apart. `scrapes` are the labels of `up`, and
+/// `starts` the series of `process_start_time_seconds`.
+fn server_labels<'a>(
+    scrapes: impl Iterator<Item = &'a Labels>,
+    starts: impl Iterator<Item = (&'a Labels, &'a Raw)>,
+) -> Vec<&'a str> {
+    let mut names = labels_between_twins(starts);
+    names.extend(SERVER_LABELS);
+    names.extend(separating_label(scrapes, &[REPLICA]));
+    names
+}
+
+/// Returns one of `names` in which two of the `series` differ that agree in all other labels.
+fn separating_label<'a, 'n>(
+    mut series: impl Iterator<Item = &'a Labels>,
+    names: &[&'n str],
+) -> Option<&'n str> {
+    let mut seen = HashMap::new();
+    series.find_map(|labels| {
+        let other = seen.insert(without(labels, names), labels)?;
+        names.iter().copied().find(|name| labels.get(name) != other.get(name))
+    })
+}
+
+/// Returns the label of an HA pair, if both of its servers have a series in `current`. Those are the
+/// current samples of `up` and `process_start_time_seconds`.
+pub(super) fn label_of_pair(current: Vec<InstantSample>) -> Option<String> {
+    let all = Vec::from_iter(current.into_iter().map(|sample| {
+        let floats = Vec::from_iter(sample.value.as_float().map(|value| (sample.time_ms, value)));
+        (sample.labels, Raw { floats, ..Raw::default() })
+    }));
+    let (scrapes, starts): (Vec<_>, Vec<_>) =
+        all.iter().partition(|(labels, _)| labels.metric() == Some("up"));
+    let names =
+        server_labels(scrapes.iter().map(|it| &it.0), starts.iter().map(|it| (&it.0, &it.1)));
+    separating_label(all.iter().map(|it| &it.0), &names).map(str::to_owned)
+}
+
 /// Returns the series of one metric. `scrapes` are the series of `up`, and `starts` those of
 /// `process_start_time_seconds`.
 pub(super) fn restore<'a>(
@@ -148,13 +186,7 @@ pub(super) fn restore<'a>(
 ) -> Vec<Arc<dyn Series>> {
     let mut targets: HashMap<_, Vec<_>> = HashMap::new();
     scrapes.for_each(|up| targets.entry(up.0.get("instance")).or_default().push(up));
-    let are_pair =
-        |a: &Labels, b: &Labels| a != b && without(a, &[REPLICA]) == without(b, &[REPLICA]);
-    let mut dropped = labels_between_twins(starts);
-    dropped.extend(SERVER_LABELS);
-    if targets.values().any(|all| all.iter().any(|a| all.iter().any(|b| are_pair(a.0, b.0)))) {
-        dropped.push(REPLICA);
-    }
+    let dropped = server_labels(targets.values().flatten().map(|up| up.0), starts);
 
     let mut versions: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for (labels, raw) in series {

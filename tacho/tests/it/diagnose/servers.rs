@@ -1,7 +1,7 @@
 //! `tacho diagnose` on the servers that teams run: real ones, and mocks of Thanos and Mimir.
 
 use std::process::Command;
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
 use super::proxy::{Proxy, THANOS_WARNING, add_field};
@@ -133,6 +133,44 @@ fn a_server_that_is_too_slow_for_the_copy_evaluates_the_queries() {
         assert_eq!(faults(&result), ["3 n3 down"], "{result}");
         assert!(result["unchecked"].to_string().contains("cannot be copied"), "{result}");
     }
+}
+
+#[test]
+fn an_ha_pair_whose_samples_cannot_be_copied_is_refused() {
+    // Each of the two values of `label` has all three nodes, which started at these times.
+    let without_copy = |label: &str, starts: [f64; 2]| {
+        let mut all = Vec::new();
+        for (value, start) in ["a", "b"].into_iter().zip(starts) {
+            let mut source = scraped(NOW - 120..NOW + 1, 15, &Outage::default());
+            for instance in ["n1", "n2", "n3"] {
+                let name = ("__name__", "process_start_time_seconds");
+                let labels = [name, ("job", "raft"), ("instance", instance)];
+                source = source.with(&labels, &[(NOW * 1_000, start)]);
+            }
+            for series in source.0 {
+                let mut series = Arc::unwrap_or_clone(series);
+                series.labels = series.labels.with(label, value);
+                all.push(Arc::new(series));
+            }
+        }
+        Proxy::start(Server::at(NOW, MemorySource(all)), |request, response| {
+            if request.contains("query_range") {
+                *response = "HTTP/1.0 504 X\r\n\r\n".to_owned();
+            }
+        })
+    };
+    for (label, starts) in
+        [("prometheus_replica", [0.0; 2]), ("replica", [0.0; 2]), ("site", [5.0; 2])]
+    {
+        let pair = without_copy(label, starts);
+        let (code, result) = diagnose(&pair.address.to_string());
+        assert_eq!(json!([code, result["replicas"]]), json!([2, 0]), "{result}");
+        let doubt = result["doubts"][0].as_str().expect("a doubt");
+        assert!(doubt.contains(&format!("an HA pair with the label {label:?}")), "{doubt}");
+    }
+    let clusters = without_copy("cluster", [5.0, 6.0]);
+    let (code, result) = diagnose(&clusters.address.to_string());
+    assert_eq!(json!([code, result["replicas"]]), json!([0, 6]), "{result}");
 }
 
 #[test]

@@ -196,3 +196,25 @@ fn a_route_that_pages_makes_the_whole_event_store_unhealthy() {
     wait_for_json(&fleet, "/api/v1/dashboard/overview", |it| it["health"]["status"] == "unhealthy");
     fleet.stop();
 }
+
+#[test]
+#[ignore = "slow"]
+fn an_ha_pair_whose_samples_cannot_be_copied_blinds_a_fleet() {
+    let mut pair = cluster(1, &[]);
+    for series in std::mem::take(&mut pair.0) {
+        for server in ["a", "b"] {
+            let mut series = Arc::unwrap_or_clone(series.clone());
+            series.labels = series.labels.with("prometheus_replica", server);
+            pair.0.push(Arc::new(series));
+        }
+    }
+    let backend = Proxy::start(Server::live(pair, None), |request, response| {
+        if request.contains("query_range") {
+            *response = "HTTP/1.0 504 X\r\n\r\n".to_owned();
+        }
+    });
+    let fleet = reading_without_timeout(&backend);
+    wait_for_warning(&fleet, "each node would count twice");
+    wait_for_alert(&fleet, "FleetBlind");
+    fleet.stop();
+}
