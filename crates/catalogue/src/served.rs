@@ -160,25 +160,29 @@ impl RequestSeries {
     /// Returns PromQL for the number of requests that ended in `window`, began to stream or still
     /// hang, summed over the labels in `nodes`.
     pub fn all(&self, nodes: &str, window: &str) -> String {
-        self.all_with(self.given_up(nodes, window).as_deref(), nodes, window)
+        let hanging = match &self.hanging {
+            Hanging::Counters(_) => None,
+            Hanging::Gauges(gauges) => Some(format!("({gauges})")),
+        };
+        let others = hanging.into_iter().chain(self.not_ended(self.given_up(nodes, window)));
+        self.all_with(others, nodes, window)
     }
 
-    fn all_with(&self, given_up: Option<&str>, nodes: &str, window: &str) -> String {
+    /// Returns `given_up`, unless those requests are among the ended ones.
+    fn not_ended(&self, given_up: Option<String>) -> Option<String> {
+        given_up.filter(|_| self.cancelled.as_ref().is_some_and(|it| !it.are_ended))
+    }
+
+    /// Returns PromQL for the sum of the requests that ended or began to stream, and the `others`.
+    fn all_with(&self, others: impl Iterator<Item = String>, nodes: &str, window: &str) -> String {
         let mut requests = self.increase_with_streams(self.ended, window);
         if let Some(stand_in) = self.stand_in {
             requests += &format!(" or ignoring ({}) {stand_in}", self.outcome);
         }
-        if let Hanging::Gauges(gauges) = &self.hanging {
-            requests += &format!(" or ({gauges})");
+        for other in others {
+            requests += &format!(" or {other}");
         }
-        let mut labels = self.outcome.to_owned();
-        if let (Some(given_up), Some(Cancelled { are_ended: false, .. })) =
-            (given_up, &self.cancelled)
-        {
-            requests += &format!(" or {given_up}");
-            labels += ", how";
-        }
-        format!("sum without ({labels}, {nodes}) ({requests})")
+        format!("sum without ({}, how, {nodes}) ({requests})", self.outcome)
     }
 }
 
@@ -281,9 +285,13 @@ impl Judges for Series {
             Some(expression) => (self.step(&cancelled, expression), Some(cancelled.as_str())),
             None => (self, None),
         };
+        let requests = &service.requests;
+        let hanging = matches!(requests.hanging, Hanging::Gauges(_))
+            .then(|| format!(r#"{suffering}{{how="hanging"}}"#));
+        let others = hanging.into_iter().chain(requests.not_ended(given_up.map(str::to_owned)));
         series
-            .step(&all, service.requests.all_with(given_up, &nodes, "15s"))
-            .step(&suffering, service.requests.suffering_with(given_up, &nodes, "15s"))
+            .step(&suffering, requests.suffering_with(given_up, &nodes, "15s"))
+            .step(&all, requests.all_with(others, &nodes, "15s"))
             .step(&lately, share(&suffering, &all))
             .step(&minute, share(&over_minute(&suffering), &over_minute(&all)))
             .alert(page)
