@@ -38,6 +38,7 @@ pub(crate) fn service() -> Service {
             hanging: Hanging::Counters(r#"canary_requests_total{result="hanging"}"#),
             cancelled: None,
         },
+        elsewhere: None,
         page: ("CanaryUnserved", "A canary is not served"),
         warning: ("CanaryDegraded", "Some requests of a canary are not served"),
         component: "clients",

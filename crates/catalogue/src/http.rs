@@ -50,6 +50,7 @@ fn service() -> Service {
                 answered: r#"http_route_outcomes_total{result=~"ok|ignored"}"#,
             }),
         },
+        elsewhere: None,
         page: ("HttpClientsUnserved", "The clients of an HTTP route are not served"),
         warning: ("HttpClientsDegraded", "Some clients of an HTTP route are not served"),
         component: "network",

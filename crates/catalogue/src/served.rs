@@ -199,6 +199,9 @@ pub(crate) struct Service {
     /// `requests`.
     pub recorded_as: &'static str,
     pub requests: RequestSeries,
+    /// The name of a recorded series with the number of further requests in the last 15 s that may
+    /// be the service's, although they are counted under other labels.
+    pub elsewhere: Option<&'static str>,
     /// The name and the summary of the critical alert.
     pub page: (&'static str, &'static str),
     /// The name and the summary of the warning.
@@ -288,7 +291,10 @@ impl Judges for Series {
         let requests = &service.requests;
         let hanging = matches!(requests.hanging, Hanging::Gauges(_))
             .then(|| format!(r#"{suffering}{{how="hanging"}}"#));
-        let others = hanging.into_iter().chain(requests.not_ended(given_up.map(str::to_owned)));
+        let elsewhere = service.elsewhere.map(str::to_owned);
+        let others = [hanging, requests.not_ended(given_up.map(str::to_owned)), elsewhere]
+            .into_iter()
+            .flatten();
         series
             .step(&suffering, requests.suffering_with(given_up, &nodes, "15s"))
             .step(&all, requests.all_with(others, &nodes, "15s"))

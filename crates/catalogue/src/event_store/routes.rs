@@ -102,6 +102,7 @@ pub(super) fn store() -> Service {
                 answered: r#"allsource_http_route_outcomes_total{result=~"ok|ignored"}"#,
             }),
         },
+        elsewhere: None,
         page: ("HttpErrors", "HTTP requests are failing"),
         warning: ("EventStoreClientsDegraded", "Some clients of the event store are not served"),
         component: "network",
@@ -140,6 +141,7 @@ pub(super) fn control_plane() -> Service {
                 answered: r#"allsource_control_plane_http_route_outcomes_total{result=~"ok|ignored"}"#,
             }),
         },
+        elsewhere: None,
         page: ("ControlPlaneClientsUnserved", "The clients of the control plane are not served"),
         warning: (
             "ControlPlaneClientsDegraded",

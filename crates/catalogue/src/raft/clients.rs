@@ -1,6 +1,7 @@
 //! Defines the series from which the rules in [`served`](crate::served) decide whether a Raft group
 //! serves its clients' writes and reads.
 
+use super::counts::ELSEWHERE;
 use crate::labels::ALERT_LABELS;
 use crate::served::{Cancelled, Hanging, Late, RequestSeries, Service, description};
 use crate::thresholds::DEFAULT_LATENCY;
@@ -41,6 +42,7 @@ pub(crate) fn service() -> Service {
                 answered: r#"raft_requests_total{result=~"ok|ignored"}"#,
             }),
         },
+        elsewhere: Some(ELSEWHERE),
         page: ("RaftClientsUnserved", "Clients are not served"),
         warning: ("RaftClientsDegraded", "Some clients are not served"),
         component: "consensus",

@@ -37,6 +37,12 @@ pub(super) const PARTIAL: &str = "raft:group_partly_promoted:info";
 /// The share of the last minute in which a promoted replica served its group, if that share is low
 /// and it has been the leader throughout.
 pub(super) const INTERRUPTED: &str = "raft:group_rarely_served:ratio1m";
+/// The [`PROMOTED`] replicas whose group is known to have a leader that has not promoted it.
+const FOLLOWED: &str = "raft:group_leader_unpromoted:info";
+/// For each group and operation of the [`FOLLOWED`] replicas, the requests of the last 15 s in the
+/// shared series. The leader's requests are among those, so counting all of them as the group's own
+/// cannot overstate its share of bad requests.
+pub(super) const ELSEWHERE: &str = "raft:group_requests_elsewhere:increase15s";
 /// When each `member` was last seen to share a group with each `peer`, itself included.
 const LISTED: &str = "raft:groups_peer_listed:timestamp_seconds";
 /// When each member was last seen with a group.
@@ -48,12 +54,15 @@ const FEWEST_VOTERS: &str = "raft:groups_fewest_voters:last";
 /// since.
 const GONE: &str = "raft:groups_peers_gone:count";
 
+/// PromQL for the leaders that have their quorum.
+const LEADS: &str = "(raft_isr_size > 0 and raft_quorum_absent_seconds == 0)";
+
 /// Lists the names of the recording rules that other bundles' alerts read. A `bundle!` names this
 /// type after `beside`, as it would a bundle, so that a custom prefix also renames these rules.
 pub(super) struct CountRules;
 
 impl CountRules {
-    pub const NAMES: &[&str] = &[SERVED, PARTIAL, INTERRUPTED];
+    pub const NAMES: &[&str] = &[SERVED, PARTIAL, INTERRUPTED, ELSEWHERE];
 }
 
 /// Lets a declaration in `bundle!` say `records_counts()`.
@@ -77,7 +86,7 @@ impl RecordsCounts for Series {
         let served = format!(
             "{PROMOTED} and ignoring (group, remainder, member) ({UNSERVED} == 0 unless {UNMISSED} \
              unless ignoring (condition, member) raft_groups{{condition=\"stopped\"}} > 0) \
-             unless (raft_isr_size > 0 and raft_quorum_absent_seconds == 0)"
+             unless {LEADS}"
         );
         let unless_learner = unless_learner("");
         // Each voter counts as 1 and any other replica as 0, so that a group without a promoted
@@ -93,6 +102,21 @@ impl RecordsCounts for Series {
             "max without ({nodes}) ({PROMOTED} * rate(raft_serving_seconds_total[1m]) < 0.5 and raft_isr_size offset 1m > 0 \
              and changes(raft_current_term[1m]) == 0 and max_over_time(raft_serving[20s]) == 1 \
              unless (last_over_time({DEMOTED}[1m]) unless avg_over_time(raft_serving[1m]) < 0.5))"
+        );
+        // A follower's word that it has a leader counts only if other nodes are visible. A node that
+        // sees only its own series judges its own clients, as it does without shared series.
+        let followed = format!(
+            "({SERVED} or {PROMOTED} and raft_quorum_absent_seconds == 0 and ignoring (group, remainder) \
+             (raft_groups_shares and ignoring ({nodes}) count without ({nodes}) (raft_groups_shares) > 1)) \
+             unless ignoring ({nodes}) {LEADS}"
+        );
+        // The leader's requests stay in the window of the shared series for 15 s after it has
+        // promoted the group.
+        let elsewhere = format!(
+            "sum without (result, {nodes}) (0 * last_over_time({FOLLOWED}[15s]) \
+             * ignoring (operation, result) group_right () raft_requests_total) \
+             + ignoring (group, remainder) group_left () sum without (group, remainder) (sum without (result, {nodes}) \
+             (increase(raft_requests_total{{remainder=\"true\", result=~\"ok|error|cancelled\"}}[15s])))"
         );
         // `topk` picks one ID for each node. A node with several IDs would otherwise make the join
         // fail, and with it the rule for all other nodes.
@@ -119,6 +143,8 @@ impl RecordsCounts for Series {
             .step(SERVED, served)
             .step(PARTIAL, partial)
             .step(INTERRUPTED, interrupted)
+            .step(FOLLOWED, followed)
+            .step(ELSEWHERE, elsewhere)
             .step(LISTED, listed)
             .step(SEEN, format!("max without (peer) ({LISTED})"))
             .step(FEWEST_VOTERS, fewest_voters)

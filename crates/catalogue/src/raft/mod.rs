@@ -101,9 +101,10 @@
 //! - `RaftOftenUnavailable` needs the group to have been promoted for a minute. If the leader
 //!   changes, it must have been promoted on all voters. The same goes for the gaps in service that
 //!   `RaftLeaderUnstable` reports.
-//! - `RaftClientsUnserved` judges a group by its requests on the nodes that have promoted it. Its
-//!   requests on other nodes count in the remainder. So the alert pages if the few requests to one
-//!   node fail while another node serves many.
+//! - `RaftClientsUnserved` and `RaftClientsDegraded` judge a group by its requests on the nodes that
+//!   have promoted it. If the leader has not, any request in the remainder may be the group's, so
+//!   they all count as served ones, and the share is a lower bound. If the leader has, the requests
+//!   that other nodes serve are left out, and the share can be too high.
 //! - If a node dies while Prometheus evaluates a rule, `RaftClusterDown` may page falsely for one
 //!   of its promoted groups.
 //! - A replica that is removed without being told pages for its lost quorum, unless the group

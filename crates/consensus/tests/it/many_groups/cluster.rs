@@ -15,6 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tachometer::catalogue::canary::CanaryMetrics;
 use tachometer::catalogue::raft::rows::{OTHER_GROUPS, group_directory};
+use tachometer::facade::consensus::Reply;
 use tachometer::facade::raft::{Probe, ProbedNode};
 use tachometer::rules::RuleManager;
 use tachometer::{Clock as _, Engine, History, ManualClock, Registry};
@@ -144,6 +145,12 @@ impl Cluster {
 
     pub fn pin_on_node(&self, (group, id): Place) {
         self.targets[&id].groups().pin(name(group));
+    }
+
+    /// Reports `count` writes of clients that end with `reply`.
+    pub fn reply(&self, place: Place, count: usize, reply: Reply) {
+        let requests = self.replicas[&place].probe.requests();
+        (0..count).for_each(|_| requests.start_write().reply(reply));
     }
 
     pub fn campaign(&mut self, place: Place) {

@@ -7,6 +7,7 @@ mod canary;
 mod cluster;
 mod counts;
 mod fault;
+mod followers;
 mod gaps;
 mod group;
 mod learners;
