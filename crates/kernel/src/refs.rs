@@ -2,7 +2,7 @@
 //!
 //! A clone of an `Arc` writes a cache line that all threads share. A reference of this module
 //! writes its thread's [table](crate::ref_table) instead, and adding the tables up is left to the
-//! rare question of whether something is still in use. A [census](crate::census) answers many such
+//! rare question of whether something is still in use. A [census] answers many such
 //! questions at once.
 //!
 //! - A [`SlotRef`] keeps a series' slot from being reused. A [cut](crate::cut) leaves a retired
