@@ -7,11 +7,12 @@
 //! bucket the index `i - 1`. The schema is chosen from the histogram's precision, so that an
 //! exponential bucket is at least as wide as an HDR bucket.
 //!
-//! Counts are never split: each HDR bucket maps to the exponential bucket that contains its lowest
-//! value. A power of two therefore lands in the bucket that has it as its upper bound.
+//! Each HDR bucket maps to the exponential bucket that contains its lowest value. A power of two
+//! therefore lands in the bucket that has it as its upper bound. If that power is an exported bound,
+//! the values just above it are known, and [move up](above_powers_of_two), so its count is exact.
 
 use once_cell::race::OnceBox;
-use tachometer_engine::columns::{Cells, HistogramExt as _, shape_of};
+use tachometer_engine::columns::{Cells, HistogramExt as _, Piece, shape_of};
 use tachometer_engine::{HistogramSnapshot, Precision, Unit};
 
 /// Returns the schema for a precision. The three schemas have 8, 64 and 256 buckets per power of
@@ -23,6 +24,25 @@ pub(crate) const fn schema(precision: Precision) -> i32 {
         Precision::Two => 6,
         Precision::Three => 8,
     }
+}
+
+/// Returns the ordinal of the HDR bucket and the count of each piece that lies above a power of two
+/// in its HDR bucket. Those values belong to the exponential bucket of the next ordinal.
+#[inline]
+pub(crate) fn above_powers_of_two(
+    pieces: impl Iterator<Item = Piece> + Clone,
+    precision: Precision,
+    unit: Unit,
+) -> impl Iterator<Item = (usize, u64)> + Clone {
+    let (shape, divisor) = (shape_of(precision), unit.divisor() as f64);
+    // The exponent of the preceding float is the same for all values in `(2^n, 2^(n+1)]`.
+    let power = move |value: u64| (value as f64 / divisor).next_down().to_bits() >> 52;
+    pieces.filter_map(move |Piece { above, count }| {
+        let (octave, bucket) = shape.locate(above.bound);
+        let (low, high) = shape.bounds(octave, bucket);
+        let is_above = above.bound < high && high < u64::MAX && power(low) < power(above.bound + 1);
+        is_above.then(|| (shape.first_ordinal(octave) + bucket, count))
+    })
 }
 
 /// An integer type for counts, with wrapping arithmetic.
@@ -104,9 +124,12 @@ impl<T: WrappingCount> Buckets<T> {
             (first, first + octave.cells.len() - 1)
         });
         let ends = ends.chain(logged.clone().map(ordinal_of).map(|ordinal| (ordinal, ordinal)));
+        let exceeded = logged.clone().filter_map(|value| hdr_counts.splits()?.exceeded_by(value));
+        let logged_pieces = exceeded.map(|above| Piece { above, count: 1 });
+        let pieces = hdr_counts.pieces().iter().copied().chain(logged_pieces);
         let (low, high) = ends.reduce(|a, b| (a.0.min(b.0), a.1.max(b.1))).unwrap_or_default();
-        // The ordinal 0 is the zero bucket, which has no index.
-        self.reset(table.indexes[low.max(1)], table.indexes[high.max(1)]);
+        // The ordinal 0 is the zero bucket, which has no index. A piece can move up by one index.
+        self.reset(table.indexes[low.max(1)], table.indexes[high.max(1)] + 1);
 
         let mut has_bitmaps = true;
         for octave in hdr_counts.octaves() {
@@ -133,6 +156,24 @@ impl<T: WrappingCount> Buckets<T> {
         logged.for_each(|value| self.add(table.indexes[ordinal_of(value)], 1));
         if !has_bitmaps {
             self.compute_bitmaps();
+        }
+        for (ordinal, count) in above_powers_of_two(pieces, histogram.precision(), histogram.unit())
+        {
+            self.move_up(table.indexes[ordinal], count);
+        }
+    }
+
+    /// Moves `count` values from the bucket `index` to the next one.
+    #[inline]
+    fn move_up(&mut self, index: i16, count: u64) {
+        // A piece from bad input can have more values than its bucket.
+        let position = (i32::from(index) - self.first_index) as usize;
+        let count = self.counts.get(position).map_or(0, |&held| count.min(held.into()));
+        if count > 0 {
+            let rest = self.counts[position].into() - count;
+            self.counts[position] = T::truncate(rest);
+            self.bitmaps[position / BLOCK_LEN] &= !(u64::from(rest == 0) << (position % BLOCK_LEN));
+            self.add(index + 1, count);
         }
     }
 

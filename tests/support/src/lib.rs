@@ -13,6 +13,7 @@ pub mod conservation;
 pub mod counting;
 #[cfg(feature = "decode")]
 pub mod decode;
+pub mod exponential;
 #[cfg(feature = "decode")]
 pub mod floats;
 pub mod folders;

@@ -1,7 +1,6 @@
 //! Compares native histograms byte for byte with a plain encoder.
 
 use super::*;
-use crate::exponential::indexes;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tachometer_engine::columns::HistogramExt as _;
@@ -26,18 +25,17 @@ fn spans_of(counts: &BTreeMap<i32, u64>) -> Vec<(i32, Vec<u64>)> {
 
 /// Encodes the merged HDR buckets of `histogram`, one bucket at a time.
 fn encode_plainly(histogram: &HistogramSnapshot, max_buckets: usize) -> Vec<u8> {
-    let indexes = indexes(histogram.precision(), histogram.unit());
+    let finest = schema(histogram.precision());
+    let values = test_support::exponential::representatives(histogram);
     let buckets = || histogram.bucket_counts().ordinals();
     let spans_at = |halvings: i32| {
         let mut counts = BTreeMap::new();
-        for (ordinal, count) in buckets().filter(|(ordinal, _)| *ordinal > 0) {
-            let index =
-                (0..halvings).fold(i32::from(indexes[ordinal]), |index, _| (index + 1) >> 1);
+        for (value, count) in values.iter().filter(|(value, _)| *value > 0.0) {
+            let index = (value.log2() * f64::from(finest - halvings).exp2()).ceil() as i32;
             *counts.entry(index).or_insert(0) += count;
         }
         spans_of(&counts)
     };
-    let finest = schema(histogram.precision());
     let fits = |halvings: &i32| {
         spans_at(*halvings).iter().map(|(_, counts)| counts.len()).sum::<usize>() <= max_buckets
     };

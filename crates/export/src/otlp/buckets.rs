@@ -10,10 +10,10 @@
 //! range of those. Each scale has a table of these ranges. Tables are indexed by ordinal: an HDR
 //! bucket's position among all HDR buckets.
 
-use crate::exponential::{self, TABLE_COUNT, table_index};
+use crate::exponential::{self, TABLE_COUNT, above_powers_of_two, table_index};
 use once_cell::race::OnceBox;
 use std::ops::Range;
-use tachometer_engine::columns::{Extremes, shape_of};
+use tachometer_engine::columns::{Extremes, HistogramIncrease, shape_of};
 use tachometer_engine::{HistogramSnapshot, Precision, Unit};
 
 /// The buckets of one data point. Reuse it to avoid allocations.
@@ -30,16 +30,17 @@ pub(super) struct Buckets {
 type HdrBucket = (usize, usize);
 
 impl Buckets {
-    /// Fills at most `limit` buckets from `octaves`, which yields the index and the counts of each
-    /// power-of-two range, in ascending order. Returns the first and last non-empty HDR buckets.
+    /// Fills at most `limit` buckets from `increase`. Returns the first and last non-empty HDR
+    /// buckets.
     #[inline]
-    pub(super) fn fill<'a>(
+    pub(super) fn fill(
         &mut self,
         precision: Precision,
         unit: Unit,
-        octaves: impl DoubleEndedIterator<Item = (usize, &'a [u64])> + Clone,
+        increase: &HistogramIncrease,
         limit: usize,
     ) -> Option<(HdrBucket, HdrBucket)> {
+        let octaves = increase.octaves();
         self.scale = exponential::schema(precision);
         self.offset = 0;
         self.zero_count = 0;
@@ -60,6 +61,9 @@ impl Buckets {
         let ordinal =
             |(octave, index): HdrBucket| shape_of(precision).first_ordinal(octave) + index;
         let (low, high) = (ordinal(first_positive), ordinal(last));
+        let moving = above_powers_of_two(increase.pieces().iter().copied(), precision, unit)
+            .filter(|(ordinal, _)| (low..=high).contains(ordinal));
+        let high = high + usize::from(moving.clone().any(|(ordinal, _)| ordinal == high));
         let table =
             Table::finest_fitting(precision, unit, |table| table.bucket_count(low, high) <= limit);
         self.scale -= table.shift;
@@ -67,6 +71,17 @@ impl Buckets {
         self.counts.resize(table.bucket_count(low, high), 0);
         for (octave, hdr_counts) in octaves {
             table.add(self, hdr_counts, ordinal((octave, 0)), low..high + 1);
+        }
+        for (ordinal, count) in moving {
+            let [from, to] = [0, 1].map(|up| (table.indexes[ordinal + up] - self.offset) as usize);
+            // A piece from bad input can have more values than its bucket.
+            let count = count.min(self.counts[from]);
+            self.counts[from] -= count;
+            self.counts[to] += count;
+        }
+        if self.counts[0] == 0 {
+            self.counts.remove(0);
+            self.offset += 1;
         }
         Some((first, last))
     }

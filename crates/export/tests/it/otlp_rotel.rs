@@ -262,12 +262,10 @@ fn check_histogram(histogram: &HistogramSnapshot, point: &PrintedPoint) {
     let is_close = |a: f64, b: Option<u64>| (a - b.unwrap() as f64 / 1e9).abs() <= 0.008 * a;
     assert!(is_close(point.number("Min"), histogram.min()), "{point:?}");
     assert!(is_close(point.number("Max"), histogram.max()), "{point:?}");
-    // Each HDR bucket belongs to the collector's bucket that contains its lowest value.
     let mut counts = vec![0; point.buckets.len()];
-    for (low, _, count) in histogram.buckets() {
-        let lowest = low as f64 / 1e9;
-        let contains_lowest = |bucket: &(f64, f64, u64)| match low {
-            0 => bucket.1 == 0.0,
+    for (lowest, count) in test_support::exponential::representatives(histogram) {
+        let contains_lowest = |bucket: &(f64, f64, u64)| match lowest {
+            0.0 => bucket.1 == 0.0,
             // The collector computes bounds by multiplication, so allow for rounding.
             _ => bucket.0 * (1.0 - 1e-9) < lowest && lowest <= bucket.1 * (1.0 + 1e-9),
         };

@@ -1,13 +1,16 @@
 //! The two ways in which a histogram's precision reaches a server: recent quantiles, and native
 //! histograms beside chosen bounds.
 
+use opentelemetry_proto::tonic::metrics::v1::metric::Data;
 use std::time::Duration;
 use tachometer::{
-    Buckets, Encoder as _, Engine, ManualClock, Peaks, ProtobufEncoder, Registry, TextEncoder,
-    Timing,
+    Buckets, Encoder as _, Engine, ManualClock, OtlpEncoder, Peaks, ProtobufEncoder, Registry,
+    Snapshot, Temporality, TextEncoder, Timing,
 };
+use test_support::otlp::oracle::decode;
 use test_support::prometheus::scrape_target::ScrapeTarget;
 use test_support::prometheus::server::Prometheus;
+use test_support::protobuf::Histogram;
 use test_support::random::Random;
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -95,6 +98,53 @@ fn chosen_bounds_get_a_native_histogram_only_on_request() {
             [0, 1].map(|index| families[index].metrics[0].histogram.clone().unwrap());
         assert_eq!((calls.classic.len(), skew.classic.len()), (2, 1));
         assert_eq!((calls.schema > 0, skew.schema > 0), (enabled, false));
+    }
+}
+
+/// Returns the native histograms of the first family.
+fn native_histograms(encoder: &mut ProtobufEncoder, snapshot: &Snapshot) -> Vec<Histogram> {
+    let family = test_support::protobuf::families(&encoder.to_vec(snapshot)).unwrap().remove(0);
+    family.metrics.into_iter().map(|metric| metric.histogram.unwrap()).collect()
+}
+
+#[test]
+fn exponential_buckets_are_exact_at_each_bound_that_is_a_power_of_two() {
+    let (mut random, registry) = (Random::new(2), Registry::new());
+    let calls = registry.metric("call_seconds", "Calls.").timing().unwrap();
+    let engine = test_support::manual_engine(&registry);
+    let mut native = ProtobufEncoder::new();
+    let mut otlp = [Temporality::Cumulative, Temporality::Delta]
+        .map(|temporality| OtlpEncoder::protobuf().temporality(temporality));
+    let (mut all, mut sent) = (Vec::new(), 0);
+    // A histogram keeps a few new values in a log, and merges more into its buckets.
+    for count in [1, 1, 2, 1, 500, 1, 3, 500] {
+        for _ in 0..count {
+            let bound = 250_000_000_u64 << random.below(3);
+            all.push(bound + [0, 1, bound / 2_500][random.below(3) as usize]);
+            calls.record(Duration::from_nanos(all[all.len() - 1]));
+        }
+        let snapshot = engine.refresh();
+        let histogram = native_histograms(&mut native, &snapshot).remove(0);
+        let mut exports = vec![(histogram.schema as i32, histogram.native, &all[..])];
+        for (encoder, values) in otlp.iter_mut().zip([&all[..], &all[sent..]]) {
+            let request = decode(OtlpEncoder::PROTOBUF, &encoder.to_vec(&snapshot));
+            encoder.acknowledge(&snapshot);
+            let metric = &request.resource_metrics[0].scope_metrics[0].metrics[0];
+            let Some(Data::ExponentialHistogram(data)) = &metric.data else { panic!("{metric:?}") };
+            let point = &data.data_points[0];
+            let positive = point.positive.clone().unwrap();
+            // OTLP numbers each bucket one lower than Prometheus does.
+            let buckets = (i64::from(positive.offset) + 1..).zip(positive.bucket_counts);
+            exports.push((point.scale, buckets.collect(), values));
+        }
+        for (schema, buckets, values) in exports {
+            for (power, bound) in [(-2, 250_000_000), (-1, 500_000_000), (0, 1_000_000_000)] {
+                let included = buckets.iter().filter(|(index, _)| *index <= power << schema);
+                let truth = values.iter().filter(|value| **value <= bound).count() as u64;
+                assert_eq!(included.map(|bucket| bucket.1).sum::<u64>(), truth, "{bound}");
+            }
+        }
+        sent = all.len();
     }
 }
 

@@ -163,15 +163,14 @@ fn protobuf_matches_the_snapshot_and_the_text_format() {
     assert!(text.is_empty(), "{text:?}");
 }
 
-/// Asserts that each HDR bucket is counted entirely in the native bucket that has its lowest value.
+/// Asserts that each native bucket has the counts of the representative values that it includes.
 fn check_native(decoded_histogram: &protobuf::Histogram, values: &HistogramSnapshot) {
     assert_eq!(decoded_histogram.count, values.count());
     // One, two and three significant figures give the schemas 3, 6 and 8.
     assert_eq!(decoded_histogram.schema, [3, 6, 8][usize::from(values.precision().figures()) - 1]);
     assert!(decoded_histogram.zero_threshold > 0.0 && decoded_histogram.zero_threshold < 1e-9);
     let (mut zeros, mut expected) = (0, BTreeMap::new());
-    for (low, _, count) in values.buckets() {
-        let lowest = low as f64 / values.unit().divisor() as f64;
+    for (lowest, count) in test_support::exponential::representatives(values) {
         if lowest == 0.0 {
             zeros += count;
             continue;

@@ -1,6 +1,7 @@
 //! The OTLP receiver's handling of histogram points.
 
 use super::nanoseconds;
+use crate::exponential::representatives;
 use opentelemetry_proto::tonic::metrics::v1::{Exemplar, ExponentialHistogramDataPoint, exemplar};
 use std::collections::BTreeMap;
 use tachometer::{HistogramSnapshot, Precision, SeriesView, Unit};
@@ -117,13 +118,11 @@ pub fn check_exemplars(sent: &[Exemplar], series: &SeriesView<'_>, after: Option
     }
 }
 
-/// Computes the expected OTLP buckets at `scale`. Each bucket of `histogram` counts towards the
-/// OTLP bucket of its lowest value. OTLP defines a value's index as
+/// Computes the expected OTLP buckets at `scale`. OTLP defines a value's index as
 /// `ceil(log2(value) * 2^scale) - 1`.
 pub fn expected_buckets(histogram: &HistogramSnapshot, scale: i32) -> BTreeMap<i32, u64> {
     let mut buckets = BTreeMap::new();
-    for (low, _, count) in histogram.buckets().filter(|bucket| bucket.0 > 0) {
-        let exported = low as f64 / histogram.unit().divisor() as f64;
+    for (exported, count) in representatives(histogram).into_iter().filter(|it| it.0 > 0.0) {
         let index = (exported.log2() * f64::from(scale).exp2()).ceil() as i32 - 1;
         *buckets.entry(index).or_insert(0) += count;
     }
