@@ -24,6 +24,7 @@ pub use tachometer_model::definition::{
 };
 pub use tachometer_model::layout::{
     Changes, FamilyLayout, Identity, Layout, Position, SeriesIter, SeriesLayout, SeriesList,
+    ValueSource,
 };
 pub use tachometer_model::snapshot::Columns;
 pub use tachometer_model::snapshot::SnapshotExt;

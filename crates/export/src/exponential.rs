@@ -45,6 +45,23 @@ pub(crate) fn above_powers_of_two(
     })
 }
 
+/// Returns the index and the count of the values that the HDR buckets of a float histogram omit. Its
+/// bounds must not be negative.
+///
+/// Only the explicit bucket of such a value is known, so it counts at that bucket's upper bound, or
+/// just above the last bound.
+#[inline]
+fn omitted_by_index(histogram: &HistogramSnapshot) -> Vec<(i16, u64)> {
+    let schema = schema(histogram.precision());
+    let index_of = |bound: f64| match histogram.explicit().and_then(|it| it.bounds().last()) {
+        _ if bound.is_finite() => index(bound, schema),
+        Some(&last) if last > 0.0 => index(last, schema).saturating_add(1),
+        // No positive bound says how large the values are.
+        _ => 0,
+    };
+    histogram.omitted().into_iter().map(|(bound, count)| (index_of(bound), count)).collect()
+}
+
 /// An integer type for counts, with wrapping arithmetic.
 pub(crate) trait WrappingCount: Copy + Default + Into<u64> {
     fn truncate(count: u64) -> Self;
@@ -129,7 +146,10 @@ impl<T: WrappingCount> Buckets<T> {
         let pieces = hdr_counts.pieces().iter().copied().chain(logged_pieces);
         let (low, high) = ends.reduce(|a, b| (a.0.min(b.0), a.1.max(b.1))).unwrap_or_default();
         // The ordinal 0 is the zero bucket, which has no index. A piece can move up by one index.
-        self.reset(table.indexes[low.max(1)], table.indexes[high.max(1)] + 1);
+        let (first, last) = (table.indexes[low.max(1)], table.indexes[high.max(1)] + 1);
+        let omitted = omitted_by_index(histogram);
+        let indexes = omitted.iter().map(|it| it.0).filter(|index| *index != ZERO_BUCKET);
+        self.reset(indexes.clone().fold(first, i16::min), indexes.fold(last, i16::max));
 
         let mut has_bitmaps = true;
         for octave in hdr_counts.octaves() {
@@ -161,6 +181,7 @@ impl<T: WrappingCount> Buckets<T> {
         {
             self.move_up(table.indexes[ordinal], count);
         }
+        omitted.into_iter().for_each(|(index, count)| self.add(index, count));
     }
 
     /// Moves `count` values from the bucket `index` to the next one.

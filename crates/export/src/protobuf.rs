@@ -20,9 +20,7 @@ use histogram::Writer;
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use tachometer_engine::columns::{
-    FamilyLayout, SeriesLayout, SnapshotExt as _, is_counter, is_histogram,
-};
+use tachometer_engine::columns::{FamilyLayout, SnapshotExt as _, is_counter, is_histogram};
 use tachometer_engine::naming::Labels;
 use tachometer_engine::{Definition, Kind, Snapshot, Unit};
 
@@ -132,8 +130,9 @@ impl ProtobufEncoder {
     /// Sets whether a float histogram has a native histogram beside its classic buckets. The default
     /// is the key `native_beside_buckets` under `[formats]`, or else `false`.
     ///
-    /// A series that has a value which its HDR buckets [omit](tachometer_engine::HistogramSnapshot),
-    /// such as a negative one, still has only classic buckets.
+    /// A value that the HDR buckets [omit](tachometer_engine::HistogramSnapshot), such as a negative
+    /// one, counts at the upper bound of its classic bucket. A metric with a negative bound has only
+    /// classic buckets, and so has a series that was imported as classic buckets.
     #[inline]
     #[must_use]
     pub fn native_beside_buckets(mut self, enabled: bool) -> Self {
@@ -209,11 +208,11 @@ impl Encoder for ProtobufEncoder {
                     let (capacity, mut metered) = (sink.buffer.capacity(), Ok(()));
                     *length = sink.buffer.delimited_with_hint(*length, |out| {
                         out.extend_from_slice(bytes);
-                        for &SeriesLayout { value_index, .. } in &family.series {
+                        for series in &family.series {
                             let (labels, _) = parts.next().expect("a series has labels");
                             let (created, _) = parts.next().expect("a series has a creation time");
-                            cache.append(snapshot, value_index, out, |out| {
-                                writer.write(out, labels, created, family, value_index, snapshot);
+                            cache.append(snapshot, series.value_index, out, |out| {
+                                writer.write(out, labels, created, family, series, snapshot);
                             });
                             let growth = next_capacity(out) - capacity;
                             let bytes = template_bytes + cache.heap_bytes() + growth;

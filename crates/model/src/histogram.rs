@@ -322,6 +322,10 @@ pub trait HistogramExt {
     /// histogram whose HDR buckets omit some or all of its values.
     fn is_hdr_complete(&self) -> bool;
 
+    /// Returns the upper bound and the number of omitted values of each explicit bucket that has
+    /// values which the HDR buckets omit.
+    fn omitted(&self) -> Vec<(f64, u64)>;
+
     /// Returns a copy that has only the HDR buckets.
     fn hdr_only(&self) -> HistogramSnapshot;
 
@@ -450,6 +454,22 @@ impl HistogramExt for HistogramSnapshot {
     #[inline]
     fn is_hdr_complete(&self) -> bool {
         self.explicit_if_hdr_incomplete().is_none()
+    }
+
+    #[inline]
+    fn omitted(&self) -> Vec<(f64, u64)> {
+        let Some(explicit) = self.explicit_if_hdr_incomplete() else { return Vec::new() };
+        let total = explicit.count().saturating_sub(self.counts.count());
+        let held = self.totals_with(&[]).cumulative(explicit.bounds(), self.unit);
+        let up_to = explicit.cumulative().iter().zip(held).map(|(all, n)| all.saturating_sub(n));
+        let at_bounds = explicit.bounds().iter().copied().zip(up_to);
+        let mut below = 0;
+        let in_buckets = at_bounds.chain([(f64::INFINITY, total)]).map(|(bound, up_to)| {
+            // HDR buckets from another process need not be exact at these bounds.
+            let up_to = up_to.clamp(below, total);
+            (bound, up_to - std::mem::replace(&mut below, up_to))
+        });
+        in_buckets.filter(|(_, count)| *count > 0).collect()
     }
 
     fn hdr_only(&self) -> HistogramSnapshot {

@@ -5,7 +5,9 @@ use crate::exemplars::{SPAN_ID, TRACE_ID, hex_ids, latest_in_bucket};
 use crate::native::{FieldNumbers, NativeWriter};
 use crate::number::{exported_value, normalize_nan};
 use crate::wire::{PaddedBuffer, Wire, varint_as_word};
-use tachometer_engine::columns::{FamilyLayout, HistogramExt as _, SnapshotExt as _};
+use tachometer_engine::columns::{
+    FamilyLayout, HistogramExt as _, SeriesLayout, SnapshotExt as _, ValueSource,
+};
 use tachometer_engine::{Exemplar, Kind, Snapshot, Unit};
 use tachometer_support::varint;
 
@@ -31,7 +33,7 @@ pub(super) struct Writer {
 }
 
 impl Writer {
-    /// Writes the histogram at `value_index` as a `Metric`. `labels` and `created` (the creation
+    /// Writes the histogram of `series` as a `Metric`. `labels` and `created` (the creation
     /// time) are already encoded as fields.
     #[inline]
     pub(super) fn write(
@@ -40,9 +42,10 @@ impl Writer {
         labels: &[u8],
         created: &[u8],
         family: &FamilyLayout,
-        value_index: usize,
+        series: &SeriesLayout,
         snapshot: &Snapshot,
     ) {
+        let value_index = series.value_index;
         let Writer { native, classic, body, native_beside_buckets } = self;
         let histogram = &*snapshot.columns().histograms[value_index];
         let exemplars = snapshot.columns().exemplars[value_index].as_deref().unwrap_or_default();
@@ -77,10 +80,15 @@ impl Writer {
             }
         }
 
-        // The number of native buckets is not limited.
-        if family.definition.kind == Kind::Histogram
-            || *native_beside_buckets && histogram.is_hdr_complete()
+        // Prometheus keeps only one form of a family, so no recorded value may change a series' form.
+        let has_native_form = || {
+            let is_imported = matches!(series.source, ValueSource::External(_));
+            bounds.first().is_none_or(|first| *first >= 0.0)
+                && (!is_imported || histogram.is_hdr_complete())
+        };
+        if family.definition.kind == Kind::Histogram || *native_beside_buckets && has_native_form()
         {
+            // The number of native buckets is not limited.
             native.write(body, histogram, &FieldNumbers::EXPOSITION, usize::MAX);
             for exemplar in exemplars {
                 write_exemplar(body, EXEMPLARS, exemplar, histogram.unit());

@@ -89,7 +89,7 @@ fn record_narrow_calls(registry: &Registry) -> f64 {
 fn chosen_bounds_get_a_native_histogram_only_on_request() {
     let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
     record_narrow_calls(&registry);
-    registry.metric("skew", "Skews.").float_histogram(&[0.0]).unwrap().record(-1.0);
+    registry.metric("skew", "Skews.").float_histogram(&[-0.5]).unwrap().record(-1.0);
     let snapshot = test_support::manual_engine_with_clock(&registry, &clock).refresh();
     for enabled in [false, true] {
         let body = ProtobufEncoder::new().native_beside_buckets(enabled).to_vec(&snapshot);
@@ -105,6 +105,28 @@ fn chosen_bounds_get_a_native_histogram_only_on_request() {
 fn native_histograms(encoder: &mut ProtobufEncoder, snapshot: &Snapshot) -> Vec<Histogram> {
     let family = test_support::protobuf::families(&encoder.to_vec(snapshot)).unwrap().remove(0);
     family.metrics.into_iter().map(|metric| metric.histogram.unwrap()).collect()
+}
+
+#[test]
+fn no_value_takes_the_native_form_from_a_series() {
+    let registry = Registry::new();
+    // Each value, and the index of the native bucket that has the bound of its classic bucket.
+    let cases = [(-3.0, None), (1e-7 / 3.0, Some(-64)), (1e10, Some(193)), (f64::NAN, Some(193))];
+    for (position, (value, _)) in cases.iter().enumerate() {
+        let metric = registry.metric("wait", "Waits.").label("case", position.to_string());
+        let waits = metric.float_histogram(&[0.0, 0.5, 8.0]).unwrap();
+        waits.record_n(4.0, 99);
+        waits.record(*value);
+    }
+    let snapshot = test_support::manual_engine(&registry).refresh();
+    let mut encoder = ProtobufEncoder::new().native_beside_buckets(true);
+    for (histogram, (_, index)) in native_histograms(&mut encoder, &snapshot).iter().zip(cases) {
+        let mut expected =
+            Vec::from_iter(index.map(|index| (index, 1)).into_iter().chain([(128, 99)]));
+        expected.sort_unstable();
+        assert_eq!((histogram.schema, &histogram.native), (6, &expected));
+        assert_eq!((histogram.count, histogram.zero_count), (100, u64::from(index.is_none())));
+    }
 }
 
 #[test]
