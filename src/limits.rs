@@ -25,7 +25,7 @@
 //! | [`ARENA_BYTES`] of one thread, or the part of it that is writable so far | Updates go to the storage that all threads share, which is slower but loses nothing. | `tachometer_overflow_records_total` |
 //! | [`ARENA_BYTES`] and [`MAX_SHARDS`], when a value has an exemplar | The value is recorded and its exemplar is dropped. | `tachometer_dropped_exemplars_total` |
 //! | [`MAX_SHARDS`] live threads | Further threads record in the shared storage, and [`prepare_thread`](crate::prepare_thread) returns an error. | `tachometer_overflow_records_total` |
-//! | [`MAX_SCALARS`] and [`MAX_HISTOGRAMS`] per process, and [`SHARED_ARENA_BYTES`] for all possible buckets of its histograms | Registration returns [`Error::TooMany`](crate::Error::TooMany). New label values of a family go to its overflow series. | An error, `tachometer_overflow_series_records_total` |
+//! | [`MAX_SCALARS`] and [`MAX_HISTOGRAMS`] per process, and [`SHARED_ARENA_BYTES`] for all possible buckets of its histograms | Registration returns [`Error::TooMany`](crate::Error::TooMany). New label values of a family go to its overflow series. A float histogram that lacks only HDR buckets has exact counts at its bounds, but no recent quantiles. | An error, `tachometer_overflow_series_records_total` |
 //! | 1,024 series of which one thread has owned timers, owned operations or requests open, or fewer if they collide in its table | Further ones use a reference count that threads share, which is slower but loses nothing. | The log |
 //! | [`BATCH_VALUES`] per [`record_all`](crate::Histogram::record_all) | The remaining values may appear in a later snapshot. | – |
 //! | The system has no memory for a histogram's buckets | The observation is lost. | `tachometer_lost_records_total` |

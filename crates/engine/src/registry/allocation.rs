@@ -3,12 +3,13 @@
 //! A float histogram has its [cells](tachometer_model::histogram::float) in neighbouring slots, and
 //! its HDR buckets in a separate one.
 
-use tachometer_kernel::retire_with_keeper;
 use tachometer_kernel::slots::{AllocError, Class, SlotRange, Slots};
+use tachometer_kernel::{retire, retire_with_keeper};
 use tachometer_model::definition::DefinitionExt as _;
 use tachometer_model::durations::DurationScale;
 use tachometer_model::histogram::float::cell_count;
 use tachometer_model::splits::splits_of;
+use tachometer_model::summary::settings_of;
 use tachometer_model::{Definition, Kind, Precision};
 
 /// Stands in for the HDR slot of a series that has none, either because the series is not a float
@@ -84,7 +85,14 @@ impl Allocation {
             return Ok(Allocation { range, hdr_slot: NO_HDR_SLOT });
         }
 
-        let hdr_slot = allocate_hdr_slot(slots, definition);
+        let hdr_slot = match allocate_hdr_slot(slots, definition) {
+            // A summary exports no buckets, so its cells would be of no use.
+            Err(error) if settings_of(definition).is_some() => {
+                retire(range);
+                return Err(error);
+            }
+            result => result.unwrap_or(NO_HDR_SLOT),
+        };
         // Allocating `range` prepared the calling thread's memory for updates, but the HDR slot did
         // not exist yet. Prepare the memory again.
         if hdr_slot != NO_HDR_SLOT {
@@ -94,12 +102,15 @@ impl Allocation {
     }
 }
 
-/// Allocates the slot for the HDR buckets of a float histogram. Returns [`NO_HDR_SLOT`] if no slot
-/// is available. The histogram's cells then count all of its values.
-pub(crate) fn allocate_hdr_slot(slots: &mut Slots, definition: &Definition) -> u32 {
+/// Allocates the slot for the HDR buckets of a float histogram. Without one, the histogram's cells
+/// count all of its values.
+pub(crate) fn allocate_hdr_slot(
+    slots: &mut Slots,
+    definition: &Definition,
+) -> Result<u32, AllocError> {
     let range =
         slots.allocate_with_splits(definition.precision.figures(), splits_of(definition), 1);
-    range.map_or(NO_HDR_SLOT, |range| slot_to_u32(range.slot))
+    range.map(|range| slot_to_u32(range.slot))
 }
 
 /// Releases a slot from [`allocate_hdr_slot`]. `cells` are the other slots of its series, if timers

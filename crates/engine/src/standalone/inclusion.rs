@@ -148,7 +148,7 @@ impl InclusionState {
         let lend_slots = |slots: &mut Slots| {
             let is_histogram = matches!(series.value_type(), Type::Histogram(_));
             if is_histogram && series.hdr_slot.load(Ordering::Relaxed) == NO_HDR_SLOT {
-                let hdr_slot = allocate_hdr_slot(slots, &self.definition);
+                let hdr_slot = allocate_hdr_slot(slots, &self.definition).unwrap_or(NO_HDR_SLOT);
                 series.hdr_creation_number.store(next_creation_number(), Ordering::Relaxed);
                 // Release: pairs with the acquire loads through which an update reads the slot.
                 if !has_trace_source() {

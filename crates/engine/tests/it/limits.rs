@@ -7,7 +7,7 @@
 use tachometer::limits::{MAX_HELP_BYTES, MAX_HISTOGRAMS, MAX_LABEL_VALUE_BYTES, MAX_LABELS};
 use tachometer::{
     Counter, Engine, EnumFamily, Error, FamilyOf, Gauge, Histogram, LabelEnum, Precision, Registry,
-    UpDownCounter,
+    SummarySettings, UpDownCounter,
 };
 use test_support::process::{configure_small_arenas, run_isolated};
 use test_support::{manual_engine, manual_engine_with_own_metrics, render_text, text_format};
@@ -204,6 +204,20 @@ fn running_out_of_slots_loses_no_updates() {
         fresh.add(2);
         assert_eq!(engine.refresh().counter("fresh_total").unwrap(), 2);
         text_format::parse(&render_text(&engine));
+    });
+}
+
+#[test]
+fn a_summary_is_refused_without_a_slot_for_its_buckets() {
+    run_isolated(|| {
+        configure_small_arenas();
+        let registry = Registry::new();
+        let summary = |name| registry.summary(name, "Waits.", SummarySettings::new());
+        let fill =
+            |index: usize| registry.metric("fill", "Fills.").label("index", index.to_string());
+        assert!(summary("early").is_ok());
+        assert!((0..=MAX_HISTOGRAMS).any(|index| fill(index).histogram().is_err()));
+        assert!(matches!(summary("late"), Err(Error::TooMany { .. })));
     });
 }
 
