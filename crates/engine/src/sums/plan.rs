@@ -6,7 +6,7 @@
 //! A sum is first exported with the whole value of its parts, and has their baselines as its own.
 //! A part that joins it later adds only its increases.
 
-use super::amount::{Amount, combine, merge};
+use super::amount::{Amount, combine, max_rounding_error, merge};
 use super::bounds::SharedBounds;
 use super::gauges::{Gauges, Over};
 use super::members::is_quantile;
@@ -23,9 +23,6 @@ use tachometer_model::layout::{FamilyLayout, Labels, Layout, SeriesLayout, Serie
 use tachometer_model::snapshot::columns::HistogramRow;
 use tachometer_model::snapshot::histogram::HistogramExt as _;
 use tachometer_model::snapshot::{Columns, SnapshotExt as _};
-
-/// A float sum that falls by less than this fraction has only been rounded differently.
-const MAX_ROUNDING_ERROR: f64 = 1e-9;
 
 /// The index of a value that does not exist.
 const NONE: usize = usize::MAX;
@@ -245,7 +242,12 @@ impl Plan {
                         row.histogram = Arc::new(rest);
                     }
                     if let (Some(last), Some(explicit)) = (last, row.histogram.explicit())
-                        && hides_rounding(last, explicit.sum(), later_baseline)
+                        && hides_rounding(
+                            last,
+                            explicit.sum(),
+                            Some(&row.histogram),
+                            later_baseline,
+                        )
                     {
                         let (counts, count) = (explicit.cumulative().into(), explicit.count());
                         let hdr = row.histogram.hdr_only();
@@ -272,7 +274,7 @@ impl Plan {
                     _ => *sum,
                 };
                 if let Some(last) = last
-                    && hides_rounding(last, f64::from_bits(*sum), later_baseline)
+                    && hides_rounding(last, f64::from_bits(*sum), None, later_baseline)
                 {
                     *sum = last.to_bits();
                 }
@@ -333,17 +335,22 @@ fn group_parts<'a>(
 }
 
 /// Returns `true` if `last` must be exported again, because `sum` is below it by a rounding error.
-/// Otherwise sets `last` to `sum`.
+/// Otherwise sets `last` to `sum`. `histogram` is the one that has the sum, if any.
 ///
 /// The order of the additions changes when a series ends or resumes. A scraper would take the
 /// slightly lower result for a reset. The error also depends on the baseline that was `subtracted`.
-fn hides_rounding(last: &mut f64, sum: f64, subtracted: Option<&Amount>) -> bool {
+fn hides_rounding(
+    last: &mut f64,
+    sum: f64,
+    histogram: Option<&HistogramSnapshot>,
+    subtracted: Option<&Amount>,
+) -> bool {
     let subtracted = match subtracted {
         Some(Amount::Float(total)) => *total,
         Some(Amount::Histogram(histogram)) => histogram.sum_exported(),
         _ => 0.0,
     };
-    let max_error = MAX_ROUNDING_ERROR * (last.abs() + subtracted.abs());
+    let max_error = max_rounding_error(histogram) * (last.abs() + subtracted.abs());
     let is_rounding = sum < *last && *last - sum < max_error;
     if !is_rounding {
         *last = sum;

@@ -191,6 +191,23 @@ fn a_summed_scrape_of_a_thousand_raft_groups_is_under_five_megabytes() {
 }
 
 #[test]
+fn small_negative_values_lower_a_large_sum() {
+    let registry = Registry::new();
+    let engine = manual_engine(&registry);
+    let responder = summing_responder(&engine);
+    let [large, small] = ["a", "b"].map(|group| {
+        let metric = registry.metric("raft_size", "Sizes.").label("group", group);
+        metric.float_histogram(&[1e12]).unwrap()
+    });
+    large.record(5e12);
+    for round in 0..10 {
+        let sum = samples(&responder, "raft_size_sum ")[0]["raft_size_sum ".len()..].parse();
+        assert_eq!(sum, Ok(5e12 - 3.0 * f64::from(round)));
+        small.record(-3.0);
+    }
+}
+
+#[test]
 fn float_sums_do_not_fall_by_rounding_when_series_end() {
     let registry = Registry::new();
     let engine = manual_engine(&registry);
