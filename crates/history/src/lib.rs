@@ -58,8 +58,8 @@ mod log;
 mod metrics;
 mod owner;
 mod panic_hook;
-#[cfg(feature = "promql")]
 mod pieces;
+#[cfg(feature = "promql")]
 mod promql;
 mod reading;
 #[cfg(feature = "promql")]
