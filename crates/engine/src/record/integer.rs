@@ -51,8 +51,10 @@ pub(crate) fn whole_value(value: impl Integer) -> Option<u64> {
     fn warn(value: i128) {
         static WARNED: AtomicBool = AtomicBool::new(false);
         let advice = "use an `IntHistogram` for values that can be negative";
-        let message = format_args!("a histogram ignored {value}, which is not a `u64`; {advice}");
-        warn_once(&WARNED, message);
+        warn_once(
+            &WARNED,
+            format_args!("a histogram ignored {value}, which is not a `u64`; {advice}"),
+        );
     }
     let value = value.to_i128();
     u64::try_from(value).inspect_err(|_| warn(value)).ok()
