@@ -59,6 +59,10 @@ impl Registry {
         }
         if let Some(existing) = tables.find(definition, &self.scope, &labels)? {
             for registration in existing.owners() {
+                if tables.scopes.home_of(registration).is_none() {
+                    let scope = self.contents(&mut tables.scopes).scope.clone();
+                    tables.scopes.give_home(registration, scope);
+                }
                 tables.scopes.claim(self.owner.as_ref(), registration);
             }
             return Ok(existing);

@@ -3,8 +3,9 @@
 
 use super::dynamic::DynamicFamily;
 use super::owners::{Holder, Item, Owner, Owners, SparedBy};
-use super::registration::Registration;
+use super::registration::{Flag, Registration};
 use super::scope::Scope;
+use super::side_table::Notes;
 use super::sorted_list::{Keyed, SortedList};
 use foldhash::fast::FixedState;
 use std::any::{Any, TypeId};
@@ -30,7 +31,7 @@ pub(super) const LOOSE_KEY: &str = "(loose)";
 #[derive(Debug)]
 pub(super) struct ScopeContents {
     pub(super) scope: Arc<Scope>,
-    /// The registrations, except for the series in `families`. This list stays empty for the scope
+    /// The series that were registered outside any family. This list stays empty for the scope
     /// without labels, because that scope cannot be unregistered.
     pub(super) registrations: SortedList<Weak<Registration>>,
     /// The families with dynamic labels.
@@ -123,6 +124,9 @@ pub(super) struct Scopes {
     /// An index with one entry for each label of each scope: the hash of that label, and all labels
     /// of the scope.
     label_index: BTreeSet<(u64, Labels)>,
+    /// The result of [`Scopes::home_of`], for a series that has gained or lost its home since it was
+    /// created.
+    homes: Notes<Option<Labels>>,
 }
 
 fn hash_of(value: impl Hash) -> u64 {
@@ -147,11 +151,44 @@ impl Scopes {
         })
     }
 
-    /// Makes `owner` an owner of `registration`, which may have been created through another scope.
+    /// Returns the labels of the scope that lists `registration` and has its claims. A series that
+    /// only families have has no such *home*.
+    pub(super) fn home_of<'a>(&'a self, registration: &'a Registration) -> Option<&'a Labels> {
+        match self.homes.get(registration.serial_number()) {
+            Some(home) => home.as_ref(),
+            None if registration.has(Flag::CreatedByFamily) => None,
+            None => registration.scope.as_ref().map(|scope| &scope.labels),
+        }
+    }
+
+    fn home_contents(&mut self, registration: &Registration) -> Option<&mut ScopeContents> {
+        let key = key_of(self.home_of(registration)?);
+        self.by_labels.get_mut(&key)
+    }
+
+    /// Lists a series that only families have had in `scope`.
+    pub(super) fn give_home(&mut self, registration: &Arc<Registration>, scope: Arc<Scope>) {
+        self.homes.insert(registration, Some(scope.labels.clone()));
+        self.get_or_insert(&scope.labels, || scope.clone()).add(registration);
+    }
+
+    /// Removes `registration` and its claims from its home. The result is that of
+    /// [`Scopes::remove_from`].
+    #[must_use]
+    pub(super) fn leave_home(&mut self, registration: &Arc<Registration>) -> Option<ScopeContents> {
+        let home = self.home_of(registration).cloned();
+        if registration.has(Flag::Ended) {
+            self.homes.remove(registration);
+        } else {
+            self.homes.insert(registration, None);
+        }
+        self.remove_from(&home?, |contents| contents.remove(registration))
+    }
+
+    /// Makes `owner` an owner of `registration`, whose home may be another scope.
     pub(super) fn claim(&mut self, owner: Option<&Arc<Owner>>, registration: &Arc<Registration>) {
         if owner.is_some()
-            && let Some(scope) = &registration.scope
-            && let Some(contents) = self.by_labels.get_mut(&key_of(&scope.labels))
+            && let Some(contents) = self.home_contents(registration)
         {
             contents.owners.claim(owner, registration);
         }
@@ -163,7 +200,7 @@ impl Scopes {
 
     /// Releases the claim that `holder` has of `registration`, and returns whether that must end.
     pub(super) fn release(&mut self, holder: Option<&Holder>, registration: &Registration) -> bool {
-        let contents = registration.scope.as_ref().and_then(|scope| self.get_mut(&scope.labels));
+        let contents = self.home_contents(registration);
         contents.is_none_or(|contents| contents.owners.release(Item::of(registration), holder))
     }
 
@@ -230,11 +267,10 @@ impl Scopes {
 
     /// Removes an expired series from its scope. The scope is kept even if it becomes empty.
     pub(super) fn remove_expired(&mut self, registration: &Arc<Registration>) {
-        if let Some(scope) = &registration.scope
-            && let Some(contents) = self.by_labels.get_mut(&key_of(&scope.labels))
-        {
+        if let Some(contents) = self.home_contents(registration) {
             contents.remove(registration);
         }
+        self.homes.remove(registration);
     }
 
     fn remove(&mut self, labels: &Labels) -> Option<ScopeContents> {

@@ -234,7 +234,7 @@ struct MemberList {
 /// The part of a series' state that is needed for registration and expiry.
 ///
 /// A series can be a member of several families. It leaves each by that family's rules, and ends
-/// when it leaves the last.
+/// when it leaves the last, unless it is also registered outside any family.
 #[derive(Debug)]
 struct MemberState {
     member: Arc<Member>,
@@ -510,7 +510,8 @@ impl MemberState {
     fn has_handles(&self) -> bool {
         // In this order, so that a family that leaves in between cannot hide a handle. One that
         // joins in between keeps the series itself.
-        Arc::strong_count(self.registration()) > 1 + self.family_count()
+        let registration = self.registration();
+        Arc::strong_count(registration) > registration.labels().len() + self.family_count()
     }
 
     /// Keeps the series from being removed at the next sweep, because it was looked up.

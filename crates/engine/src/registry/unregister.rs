@@ -12,6 +12,10 @@
 //! | Ended | A registration or a lookup | A new live series, from zero, which waits for the next row unless it is a gauge or an up-down counter |
 //! | Ended | A snapshot has its final value, or no engine runs | Absent |
 //!
+//! Several families, and a registration outside any family, can have the same series. Each of them
+//! gives the series up by its own rules, and only the last one ends it. A call that cannot tell who
+//! makes it ends the series for all: `unregister` on a handle without an owner, for example.
+//!
 //! A series is unused if it has no handle, guard or owned timer, was not updated since the previous
 //! snapshot, and holds no level that a later update needs. [`expiry`](super::expiry) has those steps,
 //! and the family's sweep says which values are such a level. A series that a `static` handle
@@ -27,6 +31,7 @@
 use super::allocation::{NO_HDR_SLOT, width_of};
 use super::borrowed_slots::BorrowedSlots;
 use super::contents::ScopeContents;
+use super::dynamic::DynamicFamily;
 use super::owners::{Holder, SparedBy};
 use super::registration::Flag;
 use super::scan::CHUNK_LEN;
@@ -37,6 +42,7 @@ use super::{
 };
 use crate::logging::{Level, log_message};
 use crate::{Definition, Kind};
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use tachometer_kernel::cut::Cutter;
 use tachometer_kernel::locks;
@@ -84,7 +90,9 @@ impl Registry {
     /// Unregistering a handle, a family, a bundle or a probe also leaves what another owner has. Each
     /// registered bundle and probe is an owner until it is unregistered or dropped. Any other handle
     /// belongs to the scope that it was registered through. Two handles of one scope, or of a registry
-    /// without labels, have the same owner, so unregistering either affects both.
+    /// without labels, have the same owner, so unregistering either affects both. A series also stays
+    /// in a family that has not been dropped, unless the handle comes from a family or from a registry
+    /// without labels.
     ///
     /// A view without labels cannot be unregistered. On such a view, this method only logs a
     /// warning.
@@ -119,7 +127,7 @@ impl Registry {
                     dynamic_family.end(tables, removed);
                 }
                 for registration in contents.registrations.iter().filter_map(Weak::upgrade) {
-                    tables.end(&registration, removed);
+                    tables.leave_to_families(&registration, removed);
                 }
                 let hooks =
                     contents.collectors.keys().filter_map(|id| tables.collectors.remove(*id));
@@ -178,7 +186,9 @@ impl Registry {
             let registration = series.registration.clone();
             tables.release_standby(self, name, &labels);
             let can_end = registration.can_end();
-            tables.release(self.holder_if_used(), &registration, removed);
+            // The members of a family have no owners of their own.
+            let has_home = tables.scopes.home_of(&registration).is_some();
+            tables.release(self.holder_if_used().filter(|_| has_home), &registration, removed);
             if let Some(scope) = &registration.scope {
                 tables.recall_standby(&scope.labels, removed);
             }
@@ -371,41 +381,56 @@ fn merge_value(cutter: &mut Cutter, from: &ValueSource, to: &ValueSource, defini
 }
 
 impl Tables {
-    /// Releases the claim that `holder` has of `registration`, and ends that if no other owner has it.
+    /// Releases the claim that `holder` has of `registration`, and ends that unless another owner, or
+    /// a family that the application still holds, has it. Without a `holder`, it ends regardless.
     fn release(
         &mut self,
         holder: Option<&Holder>,
         registration: &Arc<Registration>,
         removed: &mut RemovedItems,
     ) {
-        if self.scopes.release(holder, registration) {
+        if !self.scopes.release(holder, registration) {
+            return;
+        }
+        if holder.is_some() && self.families_with(registration).any(DynamicFamily::is_held) {
+            self.leave_to_families(registration, removed);
+        } else {
             self.end(registration, removed);
+        }
+    }
+
+    /// Takes `registration` out of its [home](super::contents::Scopes::home_of), and ends it unless a
+    /// family has it.
+    fn leave_to_families(&mut self, registration: &Arc<Registration>, removed: &mut RemovedItems) {
+        if registration.memberships().load(Ordering::Relaxed) == 0 {
+            self.end_non_member(registration, removed);
+        } else if registration.can_end() {
+            removed.scopes.extend(self.scopes.leave_home(registration));
         }
     }
 
     /// Ends the series of `registration`. Also removes them from any family with dynamic labels.
     /// Returns `false` if the series have already ended, or [cannot end](Registration::can_end).
-    pub(super) fn end(
-        &mut self,
-        registration: &Arc<Registration>,
-        removed: &mut RemovedItems,
-    ) -> bool {
-        let name = &registration.definition.name;
-        if registration.has(Flag::Adopted) && registration.can_end() {
-            // The series was registered outside the family that now contains it. That family can
-            // belong to any scope, so search all families of the metric.
-            let family = self.families.get(name);
-            for entry in family.into_iter().flat_map(|family| family.dynamic_families.iter()) {
-                entry.family.remove_members_of(registration);
-            }
-        } else if registration.has(Flag::CreatedByFamily) && registration.can_end() {
-            let families =
-                registration.scope.iter().flat_map(|scope| self.scopes.families_of(scope));
-            for dynamic_family in families.filter(|dynamic_family| dynamic_family.name() == name) {
-                dynamic_family.remove_members_of(registration);
-            }
+    fn end(&mut self, registration: &Arc<Registration>, removed: &mut RemovedItems) -> bool {
+        if registration.can_end() {
+            self.families_with(registration).for_each(|it| it.remove_members_of(registration));
         }
         self.end_non_member(registration, removed)
+    }
+
+    /// Returns the families that may have a series of `registration` as a member.
+    fn families_with<'a>(
+        &'a self,
+        registration: &'a Registration,
+    ) -> impl Iterator<Item = &'a Arc<DynamicFamily>> {
+        let name = &registration.definition.name;
+        let creator =
+            registration.scope.as_ref().filter(|_| registration.has(Flag::CreatedByFamily));
+        let creators = creator.into_iter().flat_map(|scope| self.scopes.families_of(scope));
+        let metric = self.families.get(name).filter(|_| registration.has(Flag::Adopted));
+        let adopters =
+            metric.into_iter().flat_map(|it| it.dynamic_families.iter().map(|it| &it.family));
+        creators.filter(move |family| family.name() == name).chain(adopters)
     }
 
     /// Like [`Tables::end`], for series that are not currently members of a family.
@@ -419,10 +444,7 @@ impl Tables {
         }
         self.push_ended(registration);
         removed.watches.add(self, registration);
-        if let Some(scope) = &registration.scope {
-            let remove = |contents: &mut ScopeContents| contents.remove(registration);
-            removed.scopes.extend(self.scopes.remove_from(&scope.labels, remove));
-        }
+        removed.scopes.extend(self.scopes.leave_home(registration));
         true
     }
 

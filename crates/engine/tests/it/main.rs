@@ -52,6 +52,7 @@ mod safety;
 mod same_methods;
 mod scopes;
 mod series_life;
+mod shared_series;
 mod shutdown;
 mod stages;
 mod standalone;

@@ -249,7 +249,8 @@ impl<M: Element, L: Labels> FamilyOf<M, L> {
     /// The series ends as described for [`Registry::unregister`]:
     /// its final value appears in one more snapshot, and later updates through its handles are
     /// not exported. The series immediately stops counting towards the family's limit, and
-    /// using the same values again starts a new series from zero.
+    /// using the same values again starts a new series from zero. However, a series that another
+    /// family has, or that is also registered by itself, only leaves this family.
     ///
     /// An update through the family, such as `at(..).add(..)`, is not lost to a concurrent
     /// removal.

@@ -9,7 +9,6 @@ use super::removals::ALL_MEMBERS;
 use super::{DynamicFamily, MemberList, MemberState, hash_of};
 use crate::Kind;
 use crate::registry::contents::ScopeContents;
-use crate::registry::registration::Flag;
 use crate::registry::series_labels::SeriesLabels;
 use crate::registry::unregister::RemovedItems;
 use crate::registry::{Holder, Registration, Tables};
@@ -31,10 +30,15 @@ impl DynamicFamily {
     pub(crate) fn clear(&self) {
         let Some(registry) = self.scope.registry() else { return };
         registry.unregister_with(|tables, removed| {
-            for entry in &self.take_all_members() {
+            for entry in self.take_all_members() {
                 entry.end(tables, removed);
             }
         });
+    }
+
+    /// Whether anything but its metric and its scope refers to the family. A sweep does for a moment.
+    pub(in crate::registry) fn is_held(self: &Arc<Self>) -> bool {
+        Arc::strong_count(self) > 2
     }
 
     /// Keeps the family from being unregistered. Returns `false` if it was unregistered in the
@@ -72,10 +76,8 @@ impl DynamicFamily {
         }
         let is_pinned = self.is_pinned.load(Ordering::Relaxed);
         self.has_ended.store(!is_pinned, Ordering::Release);
-        for entry in &self.take_all_members() {
-            if entry.registration().has(Flag::CreatedByFamily) && entry.family_count() == 1 {
-                entry.end(tables, removed);
-            }
+        for entry in self.take_all_members() {
+            entry.end(tables, removed);
         }
         if is_pinned {
             return;
@@ -191,15 +193,10 @@ impl DynamicFamily {
 }
 
 impl MemberState {
-    /// Ends the series of a member that has left its family.
-    pub(super) fn end(&self, tables: &mut Tables, removed: &mut RemovedItems) {
-        let registration = self.registration();
-        // A series that was registered outside the family may be a member of other families too.
-        // `Tables::end` also removes it from those families.
-        if registration.has(Flag::Adopted) {
-            tables.end(registration, removed);
-        } else {
-            tables.end_non_member(registration, removed);
+    /// Ends the series of a member that has left its family, unless something else has it.
+    pub(super) fn end(self, tables: &mut Tables, removed: &mut RemovedItems) {
+        if self.family_count() == 1 && tables.scopes.home_of(self.registration()).is_none() {
+            tables.end_non_member(self.registration(), removed);
         }
     }
 }

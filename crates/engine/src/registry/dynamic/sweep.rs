@@ -73,13 +73,6 @@ impl DynamicFamily {
             let mut expired = Vec::new();
             let MemberList { states, aliases, .. } = &mut *members;
             for entry in states[start..end].iter_mut().rev() {
-                // A gauge that was registered outside any family keeps its value until it is
-                // unregistered.
-                if self.definition.kind == Kind::Gauge
-                    && !entry.registration().has(Flag::CreatedByFamily)
-                {
-                    continue;
-                }
                 let has_handle = entry.has_handles();
                 if entry.is_owned_by_handles || entry.is_forgotten {
                     // An adopted series notifies its own scope, which may not be the family's.
@@ -214,9 +207,14 @@ impl DynamicFamily {
             }
             // The series' slots are freed once both the entry and the series have been dropped.
             let entry = members.remove(position, &self.table);
-            if entry.family_count() == 1 {
-                let (registration, labels) = entry.guard.series();
-                tables.remove(registration, labels);
+            let registration = entry.registration();
+            // If the family's own scope has registered the series after the family, it has only taken
+            // a handle to it.
+            let is_registered_elsewhere = tables.scopes.home_of(registration).is_some_and(|home| {
+                *home != self.scope.labels || !registration.has(Flag::CreatedByFamily)
+            });
+            if entry.family_count() == 1 && !is_registered_elsewhere {
+                registration.labels().for_each(|labels| tables.remove(registration, labels));
                 tables.scopes.remove_expired(registration);
             }
         }

@@ -1,0 +1,130 @@
+//! A series that families and a registration outside any family share ends with the last of them.
+
+use std::time::Duration;
+use tachometer::{Counter, Engine, EnumFamily, FamilyOf, Gauge, ManualClock, Registry};
+use tachometer_engine::naming::registered_names;
+use test_support::{manual_engine, manual_engine_with_clock};
+
+type Family<M> = FamilyOf<M, [String; 1]>;
+
+/// Takes snapshots until every unused series that can end has gone.
+fn settle(engine: &Engine) -> std::sync::Arc<tachometer::Snapshot> {
+    (0..6).for_each(|_| drop(engine.refresh()));
+    engine.refresh()
+}
+
+#[test]
+fn a_series_of_a_family_and_a_scope_ends_with_the_last_of_them() {
+    let ends_of_plain: [fn(&Registry, &Counter); 3] = [
+        |scope, _| scope.unregister(),
+        |_, handle| (0..2).for_each(|_| handle.unregister()),
+        |scope, _| assert!(scope.unregister_series("calls_total", &[("node", "1")])),
+    ];
+    let ends_of_member: [fn(&Registry, &Family<Counter>); 4] = [
+        |scope, _| scope.unregister(),
+        |_, family| family.unregister(),
+        |_, family| assert!(family.remove(["7"])),
+        |_, family| family.clear(),
+    ];
+    for case in 0..48 {
+        let (is_plain_first, does_plain_end_first) = (case % 2 == 0, case / 2 % 2 == 0);
+        let (end_plain, end_member) = (ends_of_plain[case / 4 % 3], ends_of_member[case / 12]);
+        let registry = Registry::new();
+        let engine = manual_engine(&registry);
+        let node = registry.scope([("node", "1")]).unwrap();
+        let shard = registry.scope([("shard", "7")]).unwrap();
+        let family: Family<Counter> =
+            node.metric("calls_total", "Calls.").keys(["shard"]).family_of().unwrap();
+        let earlier = (!is_plain_first).then(|| family.handle(["7"]));
+        let plain = shard.metric("calls_total", "Calls.").label("node", "1").counter().unwrap();
+        let member = earlier.unwrap_or_else(|| family.handle(["7"]));
+        let total = || settle(&engine).counter("calls_total").ok();
+
+        plain.inc();
+        member.inc();
+        if does_plain_end_first {
+            end_plain(&shard, &plain);
+            member.inc();
+            assert_eq!(total(), Some(3), "{case}");
+            end_member(&node, &family);
+        } else {
+            end_member(&node, &family);
+            plain.inc();
+            assert_eq!(total(), Some(3), "{case}");
+            end_plain(&shard, &plain);
+        }
+        assert_eq!(total(), None, "{case}");
+        family.unregister();
+        assert_eq!(registered_names(&registry), [""; 0], "{case}");
+    }
+}
+
+#[test]
+fn a_shared_gauge_expires_only_when_its_scope_is_unregistered() {
+    for is_plain_first in [true, false] {
+        for does_plain_end_first in [true, false] {
+            let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
+            let engine = manual_engine_with_clock(&registry, &clock);
+            let metric = registry.metric("lag", "Lag.").expire_after(Duration::from_secs(1));
+            let family: Family<Gauge> = metric.keys(["shard"]).family_of().unwrap();
+            let shard = registry.scope([("shard", "7")]).unwrap();
+            let earlier = (!is_plain_first).then(|| family.handle(["7"]));
+            shard.gauge("lag", "Lag.").unwrap().set(5.0);
+            let member = earlier.unwrap_or_else(|| family.handle(["7"]));
+            let after_a_long_time = || {
+                engine.refresh();
+                clock.advance(Duration::from_secs(60));
+                settle(&engine).gauge("lag").ok()
+            };
+            if does_plain_end_first {
+                shard.unregister();
+                assert_eq!(after_a_long_time(), Some(5.0));
+                drop(member);
+            } else {
+                drop(member);
+                assert_eq!(after_a_long_time(), Some(5.0));
+                shard.unregister();
+            }
+            assert_eq!(after_a_long_time(), None);
+        }
+    }
+}
+
+#[test]
+fn a_scope_that_registers_a_shared_series_again_keeps_it() {
+    let registry = Registry::new();
+    let engine = manual_engine(&registry);
+    let family: Family<Counter> =
+        registry.metric("calls_total", "Calls.").keys(["shard"]).family_of().unwrap();
+    let shard = registry.scope([("shard", "7")]).unwrap();
+    shard.counter("calls_total", "Calls.").unwrap().inc();
+    family.at(["7"]).inc();
+    shard.unregister();
+    shard.counter("calls_total", "Calls.").unwrap().inc();
+    family.clear();
+    assert_eq!(settle(&engine).counter("calls_total"), Ok(3));
+    shard.unregister();
+    assert!(settle(&engine).is_empty());
+}
+
+#[test]
+fn the_series_of_an_enum_family_end_when_the_last_leaves_another_family() {
+    tachometer::labels! { enum Outcome("outcome") { Ok = "ok", Failed = "failed" } }
+    type ByOutcome = FamilyOf<Counter, [String; 2]>;
+    let ends: [fn(&ByOutcome); 2] = [|family| family.clear(), |family| family.forget("shard", "7")];
+    for (end, outcomes) in ends.into_iter().flat_map(|end| [(end, 1), (end, 2)]) {
+        let registry = Registry::new();
+        let engine = manual_engine(&registry);
+        let shard = registry.scope([("shard", "7")]).unwrap();
+        let calls: EnumFamily<Counter, Outcome> =
+            shard.metric("calls_total", "Calls.").enum_family().unwrap();
+        let family = registry.metric("calls_total", "Calls.").keys(["shard", "outcome"]);
+        let family: ByOutcome = family.family_of().unwrap();
+        ["failed", "ok"][..outcomes].iter().for_each(|outcome| family.at(["7", outcome]).inc());
+        drop(calls);
+        shard.unregister();
+        assert_eq!(settle(&engine).counter("calls_total"), Ok(outcomes as u64));
+        end(&family);
+        assert!(settle(&engine).is_empty());
+    }
+}
