@@ -28,7 +28,7 @@ pub struct GaugeGuard {
     /// The value of [`forks`] in the process that has added the amount.
     forks: u32,
     amount: Amount,
-    _hold: Hold,
+    hold: Hold,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -53,7 +53,7 @@ impl GaugeGuard {
 
     #[inline(always)]
     fn new(series: OwnedSeries, amount: Amount) -> GaugeGuard {
-        GaugeGuard { slot: series.place.slot, forks: forks() as u32, amount, _hold: series.hold }
+        GaugeGuard { slot: series.place.slot, forks: forks() as u32, amount, hold: series.hold }
     }
 }
 
@@ -65,7 +65,10 @@ impl Drop for GaugeGuard {
         }
         let place = Place::of(self.slot);
         match self.amount {
-            Amount::Gauge(amount) => update_at(place, gauge::add(-amount)),
+            Amount::Gauge(amount) => match &self.hold {
+                Hold::Refused(guard) => guard.subtract(amount),
+                _ => update_at(place, gauge::add(-amount)),
+            },
             Amount::UpDownCounter(n) => {
                 update_at(place, move |slot| Update::Add { slot, n: n.wrapping_neg() });
             }

@@ -31,7 +31,7 @@ pub(super) enum Hold {
     /// A reference that all threads count together, if the thread cannot count its own.
     Shared { _guard: SlotGuard },
     /// A full family of gauges had no series for the guard.
-    Refused { _guard: RefusedGuard },
+    Refused(RefusedGuard),
 }
 
 /// Returns the slot that a reference to the series at `place` names.
@@ -55,7 +55,7 @@ impl OwnedSeries {
 
     /// Returns a gauge whose updates are not exported, for a refused guard.
     pub(super) fn refused(guard: RefusedGuard) -> OwnedSeries {
-        let hold = Hold::Refused { _guard: guard };
+        let hold = Hold::Refused(guard);
         OwnedSeries { place: Place::of(SINK as u32), storage: Storage::Scalar, hold }
     }
 

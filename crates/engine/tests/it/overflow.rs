@@ -284,3 +284,24 @@ fn refused_guards_affect_only_their_own_family() {
         assert!(counted.count() >= 398, "{lines:?}");
     });
 }
+
+#[test]
+fn a_refused_guard_subtracts_from_a_value_that_was_set_during_its_life() {
+    let ways: [fn(&FamilyOf<IntGauge, u32>); 2] =
+        [|open| open.at(1).set(5), |open| open.handle(1).set(5)];
+    for set in ways {
+        let registry = Registry::new();
+        let engine = manual_engine(&registry);
+        let metric = registry.metric("open", "Help.").keys(["id"]).limit(1);
+        let open: FamilyOf<IntGauge, u32> = metric.family_of().unwrap();
+        open.at(0).set(7);
+        let [refused, of_another] = [1, 2].map(|id| open.at(id).track(1));
+        open.remove(0);
+        engine.refresh();
+        set(&open);
+        let _counted = open.at(1).track(10);
+        assert_eq!(lines(&engine), [r#"open{id="1"} 15"#]);
+        drop((refused, of_another));
+        assert_eq!(lines(&engine), [r#"open{id="1"} 14"#]);
+    }
+}

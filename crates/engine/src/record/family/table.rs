@@ -8,7 +8,9 @@ use crate::record::owned::OwnedSeries;
 use crate::record::target::{Change, Storage};
 use crate::registry::allocation::is_float;
 use crate::registry::dynamic::key::Packed;
-use crate::registry::dynamic::{DynamicFamily, Format, Purpose, SeriesReservation, may_add_series};
+use crate::registry::dynamic::{
+    DynamicFamily, Format, Purpose, RefusedGuard, SeriesReservation, may_add_series,
+};
 use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::Arc;
 use tachometer_kernel::record::{Access, Update, apply};
@@ -132,7 +134,7 @@ impl SeriesTable {
         let guard = family.acquire_slowly(hash, values, format, Purpose::Reference);
         if family.refuses(Purpose::Reference)
             && family.is_overflow(&guard)
-            && let Some(refused) = family.refuse_guard(hash)
+            && let Some(refused) = RefusedGuard::new(&self.family, hash)
         {
             return OwnedSeries::refused(refused);
         }

@@ -218,7 +218,8 @@ impl DynamicFamily {
         // Clear the flag, which may still be set from a time when the process had no free slots.
         self.is_full.store(false, Ordering::Relaxed);
         // Refused changes do not keep a handle or a guard from its series, which may be set later.
-        if !is_adopted && self.is_unknown(hash) {
+        let began_unknown = !is_adopted && self.is_unknown(hash);
+        if began_unknown {
             let change = GaugeChange::Set(f64::NAN.to_bits());
             apply(Update::Gauge { slot: guard.slot() as u32, change });
         }
@@ -244,6 +245,7 @@ impl DynamicFamily {
             is_touched: AtomicBool::new(!creates_handle && self.updates_touch()),
             is_visited: AtomicBool::new(false),
             lends_slots: AtomicBool::new(purpose == Purpose::Reference),
+            began_unknown,
         });
         member.position.set(members.states.len());
         self.table.insert(member.clone());

@@ -22,7 +22,7 @@ use super::format::{Format, with_texts};
 use super::insert::{Purpose, new_series};
 use super::key::{Field, Packed, is_key, key_of};
 use super::lost_changes::LostChanges;
-use super::refused_guards::{RefusedGuard, RefusedGuards};
+use super::refused_guards::RefusedGuards;
 use super::{DynamicFamily, MemberList, MemberState, hash_of};
 use crate::Kind;
 use crate::limits::{DEFAULT_FAMILY_LIMIT, MAX_LABEL_VALUE_BYTES, MAX_LABELS, MAX_OVERFLOW_SERIES};
@@ -55,7 +55,7 @@ pub(super) struct Overflowed {
     /// For gauges.
     lost_changes: Option<LostChanges>,
     /// For gauges.
-    refused_guards: Option<Arc<RefusedGuards>>,
+    refused_guards: Option<RefusedGuards>,
 }
 
 #[derive(Debug)]
@@ -114,14 +114,12 @@ impl DynamicFamily {
             || self.has_refused_guards(hash)
     }
 
-    /// Records that a guard of a gauge has found no series for the label values with `hash`.
-    pub(crate) fn refuse_guard(&self, hash: u64) -> Option<RefusedGuard> {
-        Some(self.overflowed.get()?.refused_guards.as_ref()?.add(hash))
+    pub(super) fn refused_guards(&self) -> Option<&RefusedGuards> {
+        self.overflowed.get()?.refused_guards.as_ref()
     }
 
     fn has_refused_guards(&self, hash: u64) -> bool {
-        let guards = self.overflowed.get().and_then(|it| it.refused_guards.as_ref());
-        guards.is_some_and(|guards| guards.contains(hash))
+        self.refused_guards().is_some_and(|guards| guards.contains(hash))
     }
 
     pub(super) fn lost_changes(&self) -> Option<&LostChanges> {
