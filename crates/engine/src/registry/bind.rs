@@ -76,6 +76,7 @@ impl Registry {
         contents.add(guard.registration());
         contents.owners.claim(self.owner.as_ref(), guard.registration());
         tables.insert(guard.registration());
+        tables.families.get_mut(&guard.definition().name).expect("made above").add_origin(None);
         Ok(guard)
     }
 

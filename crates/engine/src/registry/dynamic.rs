@@ -5,7 +5,8 @@
 //! [`sweep`] removes idle members during each snapshot, and [`remove`] removes members on request.
 //!
 //! Label values beyond the family's limit are counted in [`overflow`] series, or refused. A flag
-//! marks the family as full, so that even a flood of new label values takes no lock.
+//! marks the family as full, so that even a flood of new label values takes no lock. The exception
+//! is a family of gauges that [may share series](DynamicFamily::expect_shared_series).
 
 mod acquire;
 mod aliases;
@@ -88,6 +89,9 @@ pub(crate) struct DynamicFamily {
     /// The family became full below its limit, because the process had no free slot. Stored with
     /// `Release` after `is_full` was set.
     lacks_slots: AtomicBool,
+    /// See [`DynamicFamily::expect_shared_series`]. Relaxed: a lookup has to find only the series
+    /// whose creation happened before it.
+    may_share_gauges: AtomicBool,
     /// Replaces the limit of `config`, unless it is zero. Relaxed: it changes under
     /// [`locks::setup`].
     later_limit: AtomicU32,
@@ -284,6 +288,16 @@ impl DynamicFamily {
         (&self.constant_labels).into()
     }
 
+    pub(super) fn constant_names(&self) -> Box<[String]> {
+        self.constant_labels.iter().map(|(name, _)| name.clone()).collect()
+    }
+
+    /// Makes a family of gauges look for a series under the registry's lock before it refuses an
+    /// update. If something else has created that series, a refusal would leave an old value in it.
+    pub(super) fn expect_shared_series(&self) {
+        self.may_share_gauges.store(true, Ordering::Relaxed);
+    }
+
     /// Whether the registry rejected the family, so that one slot counts all of its updates.
     pub(crate) fn is_rejected(&self) -> bool {
         self.is_rejected
@@ -372,10 +386,13 @@ impl DynamicFamily {
     ) -> Option<&'a SlotGuard> {
         // Load the flag before the lookup, so that the lookup finds the member that made the family
         // full.
-        let has_room = !self.is_full.load(Ordering::Acquire)
-            && self.are_valid(values)
-            && !self.has_lost_changes(hash, purpose);
-        if has_room || self.has_ended() || self.get(access, hash, values).is_some() {
+        let has_room =
+            !self.is_full.load(Ordering::Acquire) && !self.has_lost_changes(hash, purpose);
+        let may_join = has_room || self.may_share_gauges.load(Ordering::Relaxed);
+        if may_join && self.are_valid(values)
+            || self.has_ended()
+            || self.get(access, hash, values).is_some()
+        {
             return None;
         }
         self.find_overflow(access, hash, values, purpose)

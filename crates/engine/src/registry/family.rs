@@ -7,7 +7,7 @@ use super::series_labels::{Labelled, SeriesLabels};
 use super::sorted_list::{Keyed, SortedList};
 use super::waiting::Waiting;
 use std::sync::Arc;
-use tachometer_model::Definition;
+use tachometer_model::{Definition, Kind};
 
 /// One metric: its definition and all of its series, whether or not it has labels.
 #[derive(Debug)]
@@ -25,12 +25,45 @@ pub(crate) struct MetricFamily {
     /// Whether the metric was registered only for [external](super::external) or
     /// [standalone](crate::standalone) series, and not by the application itself.
     pub(crate) is_imported: bool,
+    /// How its series were registered, if it is a gauge.
+    origins: Origins,
+}
+
+/// The ways in which the series of a metric have been registered.
+#[derive(Debug, Default, PartialEq)]
+enum Origins {
+    #[default]
+    None,
+    /// Outside any family.
+    Plain,
+    /// Through families whose constant labels have these names. They differ in some value, so no two
+    /// of them have the same series.
+    Families(Box<[String]>),
+    /// In several ways, so that a family may be asked for a series that something else has created.
+    Mixed,
 }
 
 impl MetricFamily {
     pub(super) fn new(definition: Arc<Definition>) -> MetricFamily {
-        let (series, waiting, dynamic_families) = Default::default();
-        MetricFamily { definition, series, waiting, dynamic_families, is_imported: false }
+        let (series, waiting, dynamic_families, origins) = Default::default();
+        MetricFamily { definition, series, waiting, dynamic_families, is_imported: false, origins }
+    }
+
+    /// Notes that `family` was added, or else a series outside any family. Tells the families of a
+    /// gauge when they [may share series](DynamicFamily::expect_shared_series).
+    pub(super) fn add_origin(&mut self, family: Option<&DynamicFamily>) {
+        if self.definition.kind != Kind::Gauge {
+            return;
+        }
+        let origin = family.map_or(Origins::Plain, |it| Origins::Families(it.constant_names()));
+        if self.origins == Origins::None {
+            self.origins = origin;
+        } else if self.origins == Origins::Mixed {
+            family.inspect(|family| family.expect_shared_series());
+        } else if self.origins != origin {
+            self.origins = Origins::Mixed;
+            self.dynamic_families.iter().for_each(|entry| entry.family.expect_shared_series());
+        }
     }
 
     /// All series, including the waiting series.

@@ -305,3 +305,38 @@ fn a_refused_guard_subtracts_from_a_value_that_was_set_during_its_life() {
         assert_eq!(lines(&engine), [r#"open{id="1"} 14"#]);
     }
 }
+
+#[test]
+fn a_full_family_updates_a_gauge_that_something_else_has_created() {
+    let creators: [fn(&Registry); 2] = [
+        |shard| shard.metric("lag", "Help.").label("id", "1").int_gauge().unwrap().set(3),
+        |shard| {
+            let lag = shard.metric("lag", "Help.").keys(["id"]).family_of::<IntGauge, u32>();
+            lag.unwrap().at(1).set(3);
+        },
+    ];
+    for (create, is_created_first) in creators.into_iter().flat_map(|it| [(it, true), (it, false)])
+    {
+        let registry = Registry::new();
+        let engine = manual_engine(&registry);
+        let shard = registry.scope([("shard", "7")]).unwrap();
+        if is_created_first {
+            create(&shard);
+        }
+        let metric = registry.metric("lag", "Help.").keys(["shard", "id"]).limit(1);
+        let lag: FamilyOf<IntGauge, (u32, u32)> = metric.family_of().unwrap();
+        lag.at((0, 0)).set(1);
+        lag.at((0, 1)).set(2);
+        if !is_created_first {
+            lag.at((7, 1)).set(9);
+            create(&shard);
+        }
+        let value = || engine.refresh().gauge_with("lag", &[("shard", "7")]);
+        lag.at((7, 1)).inc();
+        assert_eq!(value(), Ok(4.0));
+        lag.at((7, 1)).set(8);
+        assert_eq!(value(), Ok(8.0));
+        lag.at((0, 2)).set(2);
+        assert_eq!(lines(&engine).len(), 2);
+    }
+}

@@ -169,8 +169,7 @@ impl DynamicFamily {
             return Some(entry.guard.clone());
         }
 
-        if self.has_digests() && texts.len() != values.len() || self.has_lost_changes(hash, purpose)
-        {
+        if self.has_digests() && texts.len() != values.len() {
             return None;
         }
         let shown = values.iter().enumerate().map(|(index, value)| match self.encoding(index) {
@@ -187,9 +186,16 @@ impl DynamicFamily {
             return self.get_or_insert(values, texts, purpose);
         }
         let is_adopted = existing.is_some();
+        if !is_adopted && self.has_lost_changes(hash, purpose) {
+            return None;
+        }
         let has_room_for_key = members.has_room_for_key(self.limit());
         let is_at_limit = members.size.is_full(self.limit()) || !has_room_for_key;
-        let guard = if is_at_limit {
+        // The limit does not apply to a gauge that is exported anyway, which would keep an old value.
+        // With digests, it can be a member already, under another key.
+        let is_exempt = self.definition.kind == Kind::Gauge
+            && existing.is_some_and(|it| !self.has_digests() || members.position_of(it).is_none());
+        let guard = if is_at_limit && !is_exempt {
             None
         } else if let Some(series) = existing {
             // A series with these labels was registered outside the family, so make it a member. If

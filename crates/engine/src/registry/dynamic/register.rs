@@ -166,6 +166,7 @@ impl DynamicFamily {
         scope.request_sweep();
         let dynamic_family = Arc::new(DynamicFamily::new(scope, constant_labels, config, overflow));
         family.dynamic_families.insert(DynamicFamilyEntry::new(dynamic_family.clone()));
+        family.add_origin(Some(&dynamic_family));
         contents.families.push(dynamic_family.clone());
         contents.owners.claim(registry.owner.as_ref(), dynamic_family.registration());
         Ok(dynamic_family)
@@ -274,6 +275,7 @@ impl DynamicFamily {
             removals: Default::default(),
             is_full: AtomicBool::new(false),
             lacks_slots: AtomicBool::new(false),
+            may_share_gauges: AtomicBool::new(false),
             later_limit: AtomicU32::new(0),
             is_overflow_exported: AtomicBool::new(false),
             pending_removals: AtomicU64::new(NO_REMOVALS),
