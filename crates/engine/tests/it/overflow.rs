@@ -340,3 +340,28 @@ fn a_full_family_updates_a_gauge_that_something_else_has_created() {
         assert_eq!(lines(&engine).len(), 2);
     }
 }
+
+#[test]
+fn clearing_a_family_gives_a_series_to_a_gauge_whose_guards_always_overlap() {
+    let registry = Registry::new();
+    let engine = manual_engine(&registry);
+    let metric = registry.metric("open", "Help.").keys(["id"]).limit(1);
+    let open: FamilyOf<IntGauge, u32> = metric.family_of().unwrap();
+    open.at(0).set(7);
+    let [first, second] = [(); 2].map(|()| open.at(1).track(1));
+    open.clear();
+    engine.refresh();
+    let _later = open.at(1).track(1);
+    drop(first);
+    assert_eq!(lines(&engine), [r#"open{id="1"} 1"#]);
+
+    // A guard from before `clear` neither stands for a later one nor subtracts from its series.
+    open.remove(1);
+    open.at(0).set(7);
+    let refused = open.at(1).track(2);
+    open.remove(0);
+    engine.refresh();
+    open.at(1).set(5);
+    drop((second, refused));
+    assert_eq!(lines(&engine), [r#"open{id="1"} 3"#]);
+}

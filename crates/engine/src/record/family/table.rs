@@ -132,11 +132,8 @@ impl SeriesTable {
     pub(super) fn own(&self, hash: u64, values: &[Packed<'_>], format: Format<'_>) -> OwnedSeries {
         let family = &*self.family;
         let guard = family.acquire_slowly(hash, values, format, Purpose::Reference);
-        if family.refuses(Purpose::Reference)
-            && family.is_overflow(&guard)
-            && let Some(refused) = RefusedGuard::new(&self.family, hash)
-        {
-            return OwnedSeries::refused(refused);
+        if family.refuses(Purpose::Reference) && family.is_overflow(&guard) {
+            return OwnedSeries::refused(RefusedGuard::new(&self.family, hash));
         }
         OwnedSeries::new(guard.place(), self.storage(), Some(&guard))
     }

@@ -181,6 +181,7 @@ impl DynamicFamily {
         self.is_full.store(false, Ordering::Relaxed);
         self.count_removal(ALL_MEMBERS);
         self.lost_changes().inspect(|changes| changes.clear());
+        self.refused_guards().inspect(|guards| guards.clear());
         let states = std::mem::take(&mut members.states);
         members.by_label = None;
         for entry in &states {
