@@ -96,6 +96,9 @@ pub(crate) struct Tables {
     pub(super) had_imported_series: bool,
     /// What standalone series need in order to continue earlier registrations.
     pub(super) resume_state: ResumeState,
+    /// For each series that families have adopted, their constant labels. A family stays listed until
+    /// the series ends, and there is at most one for each subset of the series' labels.
+    pub(super) adopters: Notes<Vec<Labels>>,
     /// The adapters to tell when a series is unregistered.
     pub(super) watches: Notes<Watches>,
     /// The recorded counters that copy a total from elsewhere.

@@ -427,9 +427,10 @@ impl Tables {
         let creator =
             registration.scope.as_ref().filter(|_| registration.has(Flag::CreatedByFamily));
         let creators = creator.into_iter().flat_map(|scope| self.scopes.families_of(scope));
-        let metric = self.families.get(name).filter(|_| registration.has(Flag::Adopted));
-        let adopters =
-            metric.into_iter().flat_map(|it| it.dynamic_families.iter().map(|it| &it.family));
+        let adopters = self.adopters.get(registration.serial_number()).into_iter().flatten();
+        let adopters = adopters.filter_map(move |labels| {
+            Some(&self.families.get(name)?.dynamic_families.get(labels.into())?.family)
+        });
         creators.filter(move |family| family.name() == name).chain(adopters)
     }
 
@@ -443,6 +444,7 @@ impl Tables {
             return false;
         }
         self.push_ended(registration);
+        self.adopters.remove(registration);
         removed.watches.add(self, registration);
         removed.scopes.extend(self.scopes.leave_home(registration));
         true

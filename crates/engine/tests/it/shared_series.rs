@@ -128,3 +128,26 @@ fn the_series_of_an_enum_family_end_when_the_last_leaves_another_family() {
         assert!(settle(&engine).is_empty());
     }
 }
+
+/// A visit to the family of every shard for each series would take minutes.
+#[test]
+fn a_handle_ends_its_series_in_both_families_among_many() {
+    const SHARDS: u32 = 10_000;
+    test_support::run_isolated(|| {
+        let registry = Registry::new();
+        let of_all: FamilyOf<Counter, (u32, u32)> =
+            registry.metric("calls_total", "Calls.").keys(["shard", "id"]).family_of().unwrap();
+        let of_shards = Vec::from_iter((0..SHARDS).map(|shard| {
+            let scope = registry.scope([("shard", shard.to_string())]).unwrap();
+            scope.metric("calls_total", "Calls.").keys(["id"]).family_of::<Counter, u32>().unwrap()
+        }));
+        for (shard, of_shard) in (0..).zip(&of_shards) {
+            of_shard.at(1).inc();
+            of_all.handle((shard, 1)).unregister();
+            of_all.at((shard, 2)).inc();
+            of_shard.handle(2).unregister();
+            assert!([1, 2].iter().all(|&id| !of_shard.remove(id) && !of_all.remove((shard, id))));
+        }
+        assert!(manual_engine(&registry).refresh().is_empty());
+    });
+}

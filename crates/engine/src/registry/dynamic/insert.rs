@@ -233,6 +233,11 @@ impl DynamicFamily {
         let (registration, _) = guard.series();
         if is_adopted {
             registration.set(Flag::Adopted);
+            let mut adopters = tables.adopters.remove(registration).unwrap_or_default();
+            if !adopters.contains(&self.constant_labels) {
+                adopters.push(self.constant_labels.clone());
+            }
+            tables.adopters.insert(registration, adopters);
         } else {
             registration.set(Flag::CreatedByFamily);
             if is_owned_by_handles {

@@ -216,6 +216,7 @@ impl DynamicFamily {
             if entry.family_count() == 1 && !is_registered_elsewhere {
                 registration.labels().for_each(|labels| tables.remove(registration, labels));
                 tables.scopes.remove_expired(registration);
+                tables.adopters.remove(registration);
             }
         }
     }
