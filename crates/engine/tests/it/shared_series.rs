@@ -151,3 +151,19 @@ fn a_handle_ends_its_series_in_both_families_among_many() {
         assert!(manual_engine(&registry).refresh().is_empty());
     });
 }
+
+#[test]
+fn the_warning_about_a_large_family_can_name_a_label_of_the_scopes_that_created_its_series() {
+    let stderr = test_support::process::isolated_stderr(|| {
+        let registry = Registry::new();
+        let of_all: FamilyOf<Counter, (u32, u32)> =
+            registry.metric("calls_total", "Calls.").keys(["shard", "id"]).family_of().unwrap();
+        for shard in 0..1_000 {
+            let scope = registry.scope([("shard", shard.to_string())]).unwrap();
+            scope.metric("calls_total", "Calls.").label("id", "1").counter().unwrap();
+            of_all.at((shard, 1)).inc();
+        }
+    });
+    let warning = r#"its label "shard" has the most values (1000)"#;
+    assert!(stderr.as_ref().is_none_or(|stderr| stderr.contains(warning)), "{stderr:?}");
+}

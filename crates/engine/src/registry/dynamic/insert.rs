@@ -273,7 +273,11 @@ impl DynamicFamily {
             was_added_after_overflow: self.overflowed.get().is_some(),
         });
         let MemberList { states, size, .. } = &mut *members;
-        size.warn_if_large(self.name(), self.limit(), &mut states.iter().map(|it| it.own_labels()));
+        // A label of this family can be a label of the scope that has created the series.
+        let labels = states.iter().map(|entry| entry.guard.series().1);
+        let mut labels =
+            labels.flat_map(|it| it.scope.into_iter().chain([it.own])).map(|it| &it[..]);
+        size.warn_if_large(self.name(), self.limit(), &mut labels);
         Some(guard)
     }
 }

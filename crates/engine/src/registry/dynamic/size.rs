@@ -37,7 +37,7 @@ impl FamilySize {
     }
 
     /// Logs once that the metric `name` is large, unless someone has chosen its `limit`. `series`
-    /// yields the labels of each series.
+    /// yields the labels of each series, whole or in parts.
     pub fn warn_if_large(
         &mut self,
         name: &str,
