@@ -15,6 +15,7 @@ mod by_label;
 mod derived;
 mod encoding;
 mod format;
+mod hash_cells;
 mod insert;
 pub(crate) mod key;
 mod lost_changes;

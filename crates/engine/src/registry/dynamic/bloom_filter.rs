@@ -10,9 +10,9 @@ pub(super) struct BloomFilter(Box<[AtomicU64]>);
 // Relaxed is enough: an update inserts its hash before it changes the overflow series, so a
 // snapshot that includes the update also sees the insertion.
 impl BloomFilter {
-    /// Returns a filter with 16 bits for each of a family's `members`, and at least 8,192 bits.
-    pub(super) fn for_members(members: usize) -> BloomFilter {
-        BloomFilter((0..(members / 4).max(128)).map(|_| AtomicU64::new(0)).collect())
+    /// Returns a filter with 16 bits for each of `capacity` hashes, and at least 8,192 bits.
+    pub(super) fn new(capacity: usize) -> BloomFilter {
+        BloomFilter((0..(capacity / 4).max(128)).map(|_| AtomicU64::new(0)).collect())
     }
 
     /// Returns the word that holds the bit for `hash`, and the mask of that bit.

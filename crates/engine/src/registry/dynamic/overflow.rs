@@ -275,13 +275,13 @@ impl DynamicFamily {
             }
             let is_gauge = self.definition.kind == Kind::Gauge;
             // An invalid label value overflows long before the family is full.
-            let size = members.states.len().max(self.limit().min(DEFAULT_FAMILY_LIMIT));
+            let capacity = members.states.len().max(self.limit().min(DEFAULT_FAMILY_LIMIT));
             Box::new(Overflowed {
                 series: Table::new(),
                 len: AtomicUsize::new(0),
-                hashes: needs_balancing.then(|| BloomFilter::for_members(size)),
-                lost_changes: is_gauge.then(|| LostChanges::for_members(size)),
-                refused_guards: is_gauge.then(|| RefusedGuards::for_members(size)),
+                hashes: needs_balancing.then(|| BloomFilter::new(capacity)),
+                lost_changes: is_gauge.then(|| LostChanges::new(capacity)),
+                refused_guards: is_gauge.then(|| RefusedGuards::new(capacity)),
             })
         })
     }

@@ -11,6 +11,7 @@
 //! gauge from its series for good. Earlier guards then have no effect, like those of a removed series.
 
 use super::DynamicFamily;
+use super::hash_cells::HashCells;
 use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -20,7 +21,7 @@ use tachometer_kernel::record::{Access, GaugeChange, Update};
 /// *generation*, which rises when those are forgotten.
 // Relaxed: a cell guards no other data. A lookup sees the refusals that happened before it.
 #[derive(Debug)]
-pub(super) struct RefusedGuards(Box<[AtomicU64]>);
+pub(super) struct RefusedGuards(HashCells);
 
 fn generation_of(cell: u64) -> u32 {
     (cell >> u32::BITS) as u32
@@ -46,13 +47,13 @@ impl RefUnwindSafe for RefusedGuard {}
 impl RefusedGuard {
     /// Records that a guard has found no series for the label values with `hash`.
     pub(crate) fn new(family: &Arc<DynamicFamily>, hash: u64) -> RefusedGuard {
-        let cell = family.refused_guards().map(|guards| guards.cell(hash));
+        let cell = family.refused_guards().map(|guards| guards.0.cell(hash));
         let generation = cell.map(|cell| generation_of(cell.fetch_add(1, Ordering::Relaxed)));
         RefusedGuard { family: family.clone(), hash, generation }
     }
 
     fn cell(&self) -> Option<&AtomicU64> {
-        Some(self.family.refused_guards()?.cell(self.hash))
+        Some(self.family.refused_guards()?.0.cell(self.hash))
     }
 
     fn is_counted_in(&self, cell: u64) -> bool {
@@ -89,9 +90,8 @@ impl Drop for RefusedGuard {
 }
 
 impl RefusedGuards {
-    /// Returns two cells for each of a family's `members`, and at least 8,192.
-    pub(super) fn for_members(members: usize) -> RefusedGuards {
-        RefusedGuards((0..(2 * members).max(8_192)).map(|_| AtomicU64::new(0)).collect())
+    pub(super) fn new(capacity: usize) -> RefusedGuards {
+        RefusedGuards(HashCells::new(capacity))
     }
 
     /// Forgets all guards.
@@ -100,17 +100,13 @@ impl RefusedGuards {
             (count_of(cell) != 0)
                 .then(|| u64::from(generation_of(cell).wrapping_add(1)) << u32::BITS)
         };
-        for cell in &self.0 {
+        for cell in self.0.iter() {
             _ = cell.fetch_update(Ordering::Relaxed, Ordering::Relaxed, next_generation);
         }
     }
 
-    fn cell(&self, hash: u64) -> &AtomicU64 {
-        &self.0[hash as usize % self.0.len()]
-    }
-
     /// Whether a refused guard for the label values with `hash` may still exist.
     pub(super) fn contains(&self, hash: u64) -> bool {
-        count_of(self.cell(hash).load(Ordering::Relaxed)) != 0
+        count_of(self.0.cell(hash).load(Ordering::Relaxed)) != 0
     }
 }
