@@ -555,6 +555,7 @@ fn what_is_not_a_scrape_is_described() {
         (b"HTTP/1.1 200 OK\r\n\r\na 1\n", r#"begins with "HTTP/1.1 200 OK"#),
         (&with_headers, r#"begins with "HTTP/2 200"#),
         (b"a 1\nb{x=\"1", "line 2: "),
+        (b"# HELP a Jobs.\ra 1\r", "the lines end in CR alone"),
         (&protobuf[..protobuf.len() - 1], " or in protobuf ("),
         (&compressed[..compressed.len() - 1], "corrupt or was cut off"),
     ] {

@@ -28,6 +28,7 @@ pub(super) fn parse(
     let text = str::from_utf8(&input).map_or_else(|_| String::from_utf8_lossy(&input), Cow::from);
     let is_utf8 = matches!(text, Cow::Borrowed(_));
     let lines = || text.split('\n').map(|line| skip_blanks(line.trim_end_matches('\r')));
+    let may_have_cr_endings = !text.trim_ascii().contains('\n') && text.trim_ascii().contains('\r');
     let allowance = allowance(&input, limits);
     // If the memory allowance runs out and there are also too many series, report the series limit.
     let too_large = |error| {
@@ -75,6 +76,12 @@ pub(super) fn parse(
                 families.add_sample(line)
             }),
         };
+        // A help text or a label value may contain a CR. It is therefore taken for a line ending
+        // only if the whole text is one line, and that line is not a sample.
+        if may_have_cr_endings && (result.is_err() || line.starts_with('#')) {
+            let reason = "the lines end in CR alone; save the text with LF or CRLF line endings";
+            return Err(malformed(line_number, reason));
+        }
         if let Err(reason) = result {
             families.mark_malformed(&name_on_line(line), malformed(line_number, &reason));
         }

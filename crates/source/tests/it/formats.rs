@@ -263,6 +263,32 @@ fn byte_order_marks_and_line_endings_are_accepted() {
 }
 
 #[test]
+fn lines_that_end_in_cr_alone_are_reported() {
+    for exposition in [
+        "# HELP a Jobs.\r# TYPE a gauge\ra 1\r",
+        "# HELP a Jobs.\ra 1\r# EOF\r\n",
+        "# TYPE a gauge\ra 1",
+        "a 1\rb 2\r",
+        "a{b=\"c\"} 1\r# EOF\r",
+    ] {
+        for format in [PageFormat::Text, PageFormat::OpenMetrics] {
+            let error = Samples::parse(format, exposition.as_bytes()).unwrap_err().to_string();
+            assert!(error.starts_with("line 1: the lines end in CR"), "{exposition:?}: {error}");
+        }
+    }
+}
+
+#[test]
+fn a_help_text_and_a_label_value_may_contain_cr() {
+    let parse = |text: &str| Samples::parse(PageFormat::Text, text.as_bytes()).unwrap();
+    let samples = parse("# HELP a Jobs.\rb 2\na 1\n");
+    assert_eq!((&*samples.families[0].help, samples.len()), ("Jobs.\rb 2", 1));
+    assert!(parse("# HELP a Jobs.\rb 2\n# TYPE a gauge\n").is_empty());
+    assert!(parse("# HELP a Jobs.\r\n").is_empty());
+    assert!(parse("a{b=\"c\rd\"} 1\n").get("a", &[("b", "c\rd")]).is_some());
+}
+
+#[test]
 fn parse_errors_name_the_line() {
     let error_of = |result: Result<Samples, SourceError>| match result.unwrap_err() {
         SourceError::Malformed { line: Some(line), reason } => (line, reason),
