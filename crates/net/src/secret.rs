@@ -13,6 +13,12 @@ pub fn encode_basic_credentials(user: &str, password: &str) -> String {
     base64::prelude::BASE64_STANDARD.encode(format!("{user}:{password}"))
 }
 
+/// Returns whether `secret` can be sent in a header as it is: it has only visible ASCII characters
+/// and spaces. Any other character is usually an accident, such as a pasted zero-width space.
+pub fn fits_in_header(secret: &str) -> bool {
+    secret.bytes().all(|byte| byte.is_ascii_graphic() || byte == b' ')
+}
+
 /// A string that `Debug` does not show. [`Secret::constant_time_eq`] compares it in constant time.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Secret(String);

@@ -21,7 +21,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::Error;
 use tachometer_export::{ClientLibrary, Encoder};
-use tachometer_net::secret::{Credential, Secret, encode_basic_credentials};
+use tachometer_net::secret::{Credential, Secret, encode_basic_credentials, fits_in_header};
 
 /// A builder for a [`Listener`]. Requires the `http` feature.
 ///
@@ -209,8 +209,7 @@ impl ListenerBuilder {
     fn accept_token(mut self, token: &Credential) -> Self {
         // The closure runs now, and again whenever the token file changes.
         let token = token.reloading("bearer_token", |token| {
-            let is_printable = |byte: u8| byte.is_ascii_graphic() || byte == b' ';
-            if token.is_empty() || !token.bytes().all(is_printable) {
+            if token.is_empty() || !fits_in_header(token) {
                 let reason = "a token must consist of one or more visible ASCII characters";
                 return Err(reason.to_owned());
             }

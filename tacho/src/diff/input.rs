@@ -94,7 +94,10 @@ fn source(url: &str, credentials: &Credentials) -> anyhow::Result<PageSource> {
             builder = builder.basic_auth(&user, &password.reveal().map_err(anyhow::Error::msg)?);
         }
         (None, None) => {
-            if let Some(token) = flags.token.or(default_token) {
+            // The builder's errors name a file that it reads itself, but it cannot read a pipe.
+            if let Some(path) = credentials.token_file.as_ref().filter(|path| path.is_file()) {
+                builder = builder.bearer_token_file(path);
+            } else if let Some(token) = flags.token.or(default_token) {
                 builder = builder.bearer_token(&token.reveal().map_err(anyhow::Error::msg)?);
             }
         }

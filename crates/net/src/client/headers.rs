@@ -1,7 +1,7 @@
 //! The configured headers of a client, with the current values of their secrets.
 
 use crate::reload::Reloading;
-use crate::secret::{Credential, Redactor, Secret, encode_basic_credentials};
+use crate::secret::{Credential, Redactor, Secret, encode_basic_credentials, fits_in_header};
 use crate::settings::{Header, Scheme};
 use http::{HeaderMap, HeaderName, HeaderValue};
 use tachometer_engine::Error;
@@ -78,8 +78,35 @@ fn header_value(
     // A server may echo the credentials without their scheme (such as `Bearer`), so redact that
     // form too.
     secrets.extend(text.split_once(' ').map(|(_, credentials)| Secret::new(credentials)));
-    let mut header = HeaderValue::from_str(&text)
-        .map_err(|_| format!("the value of {name} must be one line of text"))?;
+    let mut header =
+        HeaderValue::from_str(&text).ok().filter(|_| fits_in_header(&text)).ok_or_else(|| {
+            format!("the value of {name} must be one line of visible ASCII characters")
+        })?;
     header.set_sensitive(true);
     Ok(ValueWithSecrets { header, secrets })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_invisible_character_is_reported_with_its_file() {
+        let path = std::env::temp_dir().join(format!("tachometer-header-{}", std::process::id()));
+        for contents in ["hunter2\u{200b}\n", "\u{feff}\u{feff}hunter2\n"] {
+            std::fs::write(&path, contents).unwrap();
+            let headers = |scheme| {
+                let secret = Credential::File(path.clone());
+                Headers::new(&[Header { name: "a".into(), scheme, secret }], Redactor::default())
+            };
+            for scheme in [Scheme::Token("Bearer"), Scheme::Plain] {
+                let error = headers(scheme).unwrap_err().to_string();
+                assert!(error.contains(path.to_str().unwrap()), "{error}");
+                assert!(error.contains("visible ASCII") && !error.contains("hunter2"), "{error}");
+            }
+            // A password is sent in base64, so it may contain any character.
+            headers(Scheme::Basic("ann".to_owned())).unwrap();
+        }
+        std::fs::remove_file(path).unwrap();
+    }
 }
