@@ -123,10 +123,13 @@ pub(super) fn redact_value(path: &[String], message: &str) -> String {
     if !message.starts_with("invalid ") || !path.iter().any(|key| may_hold_secret(key)) {
         return message;
     }
-    match message.rfind(", expected ") {
-        Some(end) => format!("a value of the wrong type (not shown){}", &message[end..]),
-        None => "an invalid value (not shown)".to_owned(),
-    }
+    let problem = match message.split([' ', ':']).nth(1) {
+        Some("type") => "a value of the wrong type",
+        Some("size") => "an invalid size",
+        _ => "an invalid value",
+    };
+    let expected = message.rfind(", expected ").map_or("", |start| &message[start..]);
+    format!("{problem} (not shown){expected}")
 }
 
 /// Returns whether a key with this name, in any table, is a secret or contains one.

@@ -27,6 +27,19 @@ fn sizes_and_durations_accept_units_unless_they_are_ambiguous() {
     assert!(error.contains("line 2") && error.contains("minutes or months"), "{error}");
 }
 
+/// `[history]` can hold a secret, so its values are not shown.
+#[test]
+fn an_error_names_the_cause_of_a_hidden_value() {
+    for (line, expected) in [
+        ("max_bytes = '64 MiBs'", "an invalid size (not shown), expected a number of bytes, or"),
+        ("tiers = '64 MiBs'", "a value of the wrong type (not shown), expected a list"),
+        ("[listener]\nconnections = -64", "an invalid value (not shown), expected a whole"),
+    ] {
+        let error = Config::parse(&format!("[history]\n{line}")).unwrap_err().reason;
+        assert!(error.contains(expected) && !error.contains("64"), "{error}");
+    }
+}
+
 /// Kubernetes sets these variables for a service named `tachometer`.
 #[test]
 fn kubernetes_service_variables_and_empty_variables_are_ignored() {
