@@ -46,12 +46,11 @@ pub(crate) fn parse_time(text: &str) -> Result<i64, String> {
 
     let invalid = || {
         format!(
-            "a time needs both a date and a time of day, and a time zone needs its offset; {hint}"
+            "a time needs both a date and a time of day, and a time zone needs its offset, with no \
+             space before it; {hint}"
         )
     };
-    // `date` and Go print a space before the offset, which ISO 8601 does not allow.
-    let iso = text.to_ascii_uppercase().replace(" UTC", "Z").replace(" +", "+").replace(" -", "-");
-    let pieces = Pieces::parse(&iso).map_err(|_| invalid())?;
+    let pieces = Pieces::parse(text).map_err(|_| invalid())?;
     let time = pieces.time().filter(|_| pieces.time_zone_annotation().is_none());
     let local = pieces.date().to_datetime(time.ok_or_else(invalid)?);
     let offset = pieces.to_numeric_offset().unwrap_or_else(|| {
@@ -73,10 +72,10 @@ mod tests {
             "2023-11-14T22:14:00.000Z",
             "2023-11-14T22:14Z",
             "2023-11-14 22:14:00",
-            "2023-11-14 22:14 UTC",
+            "2023-11-14t22:14z",
             "2023-11-14T23:14+01",
             "2023-11-15T03:44:00+05:30",
-            "2023-11-14 14:14:00 -0800",
+            "2023-11-14 14:14:00-0800",
         ] {
             assert_eq!(parse_time(text), Ok(1_700_000_040_000), "{text}");
         }
@@ -95,6 +94,8 @@ mod tests {
             ("2023-11-14 22:14 IST", "needs its offset"),
             ("2023-11-14T22:14[Asia/Kolkata]", "needs its offset"),
             ("2023-11-14 22:14 UTC+1", "needs its offset"),
+            ("2023-11-14 22:14 UTC", "needs its offset"),
+            ("2023-11-14 14:14:00 -0800", "no space before it"),
             ("2023-02-30T22:14Z", "use Unix"),
             ("now/d", "use Unix"),
             ("NaN", "use Unix"),
