@@ -3,6 +3,7 @@
 
 use super::{Child, List, MetricType, TypeField, metric_type};
 use std::io;
+use tachometer_support::varint;
 
 // The wire types. A field's key is `field_number << 3 | wire_type`.
 const VARINT: u64 = 0;
@@ -46,7 +47,7 @@ pub(crate) fn encode(message: &impl Message) -> Vec<u8> {
 
 /// Appends `bytes`, prefixed with their length.
 pub(crate) fn write_delimited(bytes: &[u8], out: &mut Vec<u8>) {
-    write_varint(bytes.len() as u64, out);
+    varint::put(out, bytes.len() as u64);
     out.extend_from_slice(bytes);
 }
 
@@ -61,12 +62,12 @@ pub(crate) fn merge_from(message: &mut impl Message, input: &mut impl io::Read) 
 /// Reads the fields in `bytes` into `message`. Returns `None` if the bytes are malformed.
 fn merge(message: &mut impl Message, mut bytes: &[u8]) -> Option<()> {
     while !bytes.is_empty() {
-        let key = read_varint(&mut bytes)?;
+        let key = varint::take(&mut bytes).ok()?;
         let raw = match key & 7 {
-            VARINT => RawValue::Varint(read_varint(&mut bytes)?),
+            VARINT => RawValue::Varint(varint::take(&mut bytes).ok()?),
             FIXED_64 => RawValue::Fixed(u64::from_le_bytes(bytes.split_off(..8)?.try_into().ok()?)),
             DELIMITED => {
-                let len = usize::try_from(read_varint(&mut bytes)?).ok()?;
+                let len = usize::try_from(varint::take(&mut bytes).ok()?).ok()?;
                 RawValue::Bytes(bytes.split_off(..len)?)
             }
             // No known field has this wire type, so skip the value.
@@ -81,30 +82,10 @@ fn merge(message: &mut impl Message, mut bytes: &[u8]) -> Option<()> {
     Some(())
 }
 
-fn write_varint(mut value: u64, out: &mut Vec<u8>) {
-    while value >= 0x80 {
-        out.push(value as u8 | 0x80);
-        value >>= 7;
-    }
-    out.push(value as u8);
-}
-
-fn read_varint(bytes: &mut &[u8]) -> Option<u64> {
-    let mut value = 0;
-    for shift in (0..64).step_by(7) {
-        let byte = *bytes.split_off_first()?;
-        value |= u64::from(byte & 0x7f) << shift;
-        if byte < 0x80 {
-            return Some(value);
-        }
-    }
-    None
-}
-
 impl Value for u64 {
     fn write(&self, number: u64, out: &mut Vec<u8>) {
-        write_varint(number << 3 | VARINT, out);
-        write_varint(*self, out);
+        varint::put(out, number << 3 | VARINT);
+        varint::put(out, *self);
     }
 
     fn read(raw: RawValue<'_>) -> Option<Self> {
@@ -134,7 +115,7 @@ impl Value for TypeField {
 
 impl Value for f64 {
     fn write(&self, number: u64, out: &mut Vec<u8>) {
-        write_varint(number << 3 | FIXED_64, out);
+        varint::put(out, number << 3 | FIXED_64);
         out.extend_from_slice(&self.to_le_bytes());
     }
 
@@ -145,7 +126,7 @@ impl Value for f64 {
 
 impl Value for String {
     fn write(&self, number: u64, out: &mut Vec<u8>) {
-        write_varint(number << 3 | DELIMITED, out);
+        varint::put(out, number << 3 | DELIMITED);
         write_delimited(self.as_bytes(), out);
     }
 
@@ -157,7 +138,7 @@ impl Value for String {
 
 impl<M: Message> Value for M {
     fn write(&self, number: u64, out: &mut Vec<u8>) {
-        write_varint(number << 3 | DELIMITED, out);
+        varint::put(out, number << 3 | DELIMITED);
         write_delimited(&encode(self), out);
     }
 
