@@ -77,13 +77,12 @@ fn push_with(out: &mut Vec<u8>, distance: u32, write: impl FnOnce(&mut Vec<u8>))
         return;
     }
 
-    // The length needs more than one byte, so move the row to make space for it.
-    let extra_bytes = (64 - (length as u64).leading_zeros() as usize).div_ceil(7) - 1;
-    out.extend_from_slice(&[0; 9][..extra_bytes]);
-    out.copy_within(start + 1..start + 1 + length, start + 1 + extra_bytes);
-    for (index, byte) in out[start..=start + extra_bytes].iter_mut().enumerate() {
-        *byte = (length >> (7 * index)) as u8 & 0x7f | if index < extra_bytes { 0x80 } else { 0 };
-    }
+    // The length needs more than one byte, so write it after the row and move it to the front.
+    let end = out.len();
+    varint::put(out, length as u64);
+    out[start] = out.remove(end);
+    let extra_bytes = out.len() - end;
+    out[start + 1..].rotate_right(extra_bytes);
 }
 
 /// A position between two rows. It stays valid when rows are appended.
