@@ -6,6 +6,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::fmt;
 use std::path::PathBuf;
 use tachometer_net::secret;
+use tachometer_support::input::text::decoded;
 
 /// A password or token, given inline as a string or by reference as `{ file = "…" }` or
 /// `{ env = "…" }`.
@@ -60,8 +61,8 @@ impl Secret {
             Location::File(path) => secret::read_secret(path),
             // The variable may have been set from a file with a byte order mark.
             Location::Env(name) => std::env::var(name)
-                .map(|text| text.trim_start_matches('\u{feff}').to_owned())
-                .map_err(|error| error.to_string()),
+                .map_err(|error| error.to_string())
+                .and_then(|text| decoded(text.as_bytes())),
         };
         let text =
             text.map_err(|error| format!("cannot read the secret {}: {error}", self.location()))?;
