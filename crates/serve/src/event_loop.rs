@@ -69,6 +69,7 @@ struct ScrapeBatch {
 }
 
 impl Subscriber for Waker {
+    #[cfg(all(feature = "history", feature = "rules"))]
     fn wake(&self) {
         // This fails only if the listener has stopped.
         let _ = Waker::wake(self);

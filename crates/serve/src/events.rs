@@ -12,13 +12,15 @@
 //! the ring holds, the client receives a `missed` event. If the client was too slow, its connection
 //! is closed, and it receives a `missed` event when it reconnects with `Last-Event-ID`.
 
-use crate::limits::{
-    HTTP_EVENT_BATCH_BYTES, MAX_HTTP_EVENT_STREAMS, MAX_RULE_EVENT_BYTES, MAX_RULE_EVENTS,
-};
+use crate::limits::{HTTP_EVENT_BATCH_BYTES, MAX_HTTP_EVENT_STREAMS};
 use std::collections::VecDeque;
 use std::sync::{Arc, Weak};
-use tachometer_engine::runtime::unix_now;
 use tachometer_support::sync::Mutex;
+#[cfg(all(feature = "history", feature = "rules"))]
+use {
+    crate::limits::{MAX_RULE_EVENT_BYTES, MAX_RULE_EVENTS},
+    tachometer_engine::runtime::unix_now,
+};
 
 /// The first bytes of each stream, which make browsers reconnect after one second.
 pub(super) const PREAMBLE: &[u8] = b"retry: 1000\n\n";
@@ -27,6 +29,7 @@ pub(super) const HEARTBEAT: &[u8] = b":\n\n";
 
 /// A thread or task that is woken when there are new events, and then reads from its event streams.
 pub(super) trait Subscriber: Send + Sync {
+    #[cfg(all(feature = "history", feature = "rules"))]
     fn wake(&self);
 }
 
@@ -48,6 +51,7 @@ tachometer_engine::debug! { EventLog {} }
 #[derive(Default)]
 struct Inner {
     ring: VecDeque<Arc<str>>,
+    #[cfg(all(feature = "history", feature = "rules"))]
     ring_bytes: usize,
     /// The sequence number of the next event.
     next_sequence: u64,
@@ -68,6 +72,7 @@ impl Inner {
 
     /// Appends an event, and drops the oldest events while the ring exceeds its limits. The newest
     /// event is always kept.
+    #[cfg(all(feature = "history", feature = "rules"))]
     fn push(&mut self, text: String) {
         self.ring_bytes += text.len();
         self.ring.push_back(text.into());
@@ -81,6 +86,7 @@ impl Inner {
 }
 
 impl EventLog {
+    #[cfg(all(feature = "history", feature = "rules"))]
     pub(super) fn new() -> EventLog {
         let run_id = format!("{:x}", unix_now().as_millis());
         EventLog { run_id, dashboard_guard: Arc::default(), inner: Mutex::default() }
@@ -88,6 +94,7 @@ impl EventLog {
 
     /// Appends the events of one rule evaluation. Wakes the subscribers if an event stream or a
     /// dashboard is open.
+    #[cfg(all(feature = "history", feature = "rules"))]
     pub(super) fn publish<T>(
         &self,
         changes: &[T],

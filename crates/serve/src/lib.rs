@@ -21,10 +21,6 @@
 
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]
-#![cfg_attr(
-    not(all(feature = "health", feature = "history", feature = "rules")),
-    allow(dead_code, reason = "only queries, rules and health use some items")
-)]
 
 mod access;
 #[cfg(feature = "promql")]

@@ -61,6 +61,7 @@ impl Outbox {
                 outbox.buffer.extend_from_slice(&bytes);
             }
             Body::Bytes(bytes) => outbox.shared_body = Some(bytes),
+            #[cfg(feature = "promql")]
             Body::Streaming { chunks, .. } => outbox.chunks = Some(chunks),
             Body::Scrape(stream) => outbox.scrape = Some(stream),
         }

@@ -46,6 +46,7 @@ impl Filter {
     }
 
     /// Returns each restricted label with its accepted values. The metric's name is `__name__`.
+    #[cfg(feature = "promql")]
     pub(super) fn into_conditions(self) -> Vec<(String, BTreeSet<String>)> {
         let mut conditions = Vec::from_iter(self.labels);
         if !self.names.is_empty() {

@@ -24,6 +24,7 @@ pub(crate) enum Body {
     Bytes(Arc<Vec<u8>>),
     /// A body of `length` bytes that is generated while it is sent, so that it is never in memory
     /// as a whole.
+    #[cfg(feature = "promql")]
     Streaming {
         length: usize,
         chunks: Chunks,
@@ -45,6 +46,7 @@ impl Body {
     pub(crate) fn length(&self) -> Option<usize> {
         match self {
             Body::Bytes(bytes) => Some(bytes.len()),
+            #[cfg(feature = "promql")]
             Body::Streaming { length, .. } => Some(*length),
             Body::Scrape(stream) => stream.length(),
         }
@@ -54,6 +56,7 @@ impl Body {
     pub(crate) fn into_bytes(self) -> Arc<Vec<u8>> {
         match self {
             Body::Bytes(bytes) => bytes,
+            #[cfg(feature = "promql")]
             Body::Streaming { length, chunks } => {
                 let mut bytes = Vec::with_capacity(length);
                 for chunk in chunks {

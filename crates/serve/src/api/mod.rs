@@ -163,6 +163,10 @@ pub(super) struct ActiveAlerts {
 
 /// Selects the alerts that a dashboard update lists. Causes always account for all alerts.
 #[derive(Clone, Copy)]
+#[cfg_attr(
+    not(all(feature = "history", feature = "rules")),
+    allow(dead_code, reason = "only rules have alerts")
+)]
 pub(super) struct AlertFilter<'a> {
     /// The maximum number of alerts of one rule in each cause.
     max_per_rule: usize,

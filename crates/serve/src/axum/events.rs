@@ -21,6 +21,7 @@ use tachometer_support::sync::Mutex;
 struct TaskWaker(Mutex<Option<Waker>>);
 
 impl Subscriber for TaskWaker {
+    #[cfg(all(feature = "history", feature = "rules"))]
     fn wake(&self) {
         let waker = self.0.lock().take();
         if let Some(waker) = waker {

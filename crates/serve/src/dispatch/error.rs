@@ -23,6 +23,7 @@ impl ApiError {
     }
 
     /// Creates the error for an invalid value of the request parameter `name`.
+    #[cfg(feature = "promql")]
     pub(crate) fn parameter(name: &str, reason: impl fmt::Display) -> ApiError {
         ApiError::bad_data(format_args!("invalid parameter \"{name}\": {reason}"))
     }

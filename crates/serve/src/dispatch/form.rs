@@ -29,15 +29,18 @@ impl Form {
     }
 
     /// Returns the name and the value of every parameter.
+    #[cfg(feature = "promql")]
     pub(crate) fn pairs(&self) -> impl Iterator<Item = (&str, &str)> {
         self.0.iter().map(|(name, value)| (name.as_str(), value.as_str()))
     }
 
+    #[cfg(feature = "promql")]
     pub(crate) fn any_value_contains(&self, text: &str) -> bool {
         self.0.iter().any(|(_, value)| value.contains(text))
     }
 
     /// Returns a copy with each value replaced by `replace(name, old_value)`.
+    #[cfg(feature = "promql")]
     pub(crate) fn map(&self, mut replace: impl FnMut(&str, &str) -> String) -> Form {
         Form(self.0.iter().map(|(name, old)| (name.clone(), replace(name, old))).collect())
     }
