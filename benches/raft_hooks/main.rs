@@ -6,6 +6,9 @@ mod counts;
 mod etcd;
 mod modes;
 mod openraft_nodes;
+// A dependency on the harness would make `.ci/instructions` build criterion.
+#[path = "../harness/src/quartiles.rs"]
+mod quartiles;
 mod ready_loop;
 mod times;
 mod variants;

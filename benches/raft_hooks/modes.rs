@@ -1,7 +1,7 @@
 //! Full and sampled timing side by side, for writes and for reads.
 
 use crate::openraft_nodes::{Pace, Start, Work, v0_9, v0_10};
-use crate::times::quartiles;
+use crate::quartiles::quartiles;
 use crate::variants::VARIANTS;
 use std::hint::black_box;
 use std::time::{Duration, Instant};

@@ -2,6 +2,7 @@
 //! the median difference between two turns.
 
 use crate::openraft_nodes::{Pace, Start, Work, v0_9, v0_10};
+use crate::quartiles::quartiles;
 use crate::ready_loop::{BLOCK_BYTES, BLOCKS, Rounds};
 use crate::variants::{VARIANTS, Variant};
 use crate::{assert_recorded, start_engine};
@@ -10,12 +11,6 @@ use std::io::Write as _;
 use std::time::Instant;
 use tachometer::Stamp;
 use tachometer_kernel::thread_time;
-
-pub fn quartiles(values: impl IntoIterator<Item = f64>) -> [f64; 3] {
-    let mut values = Vec::from_iter(values);
-    values.sort_by(f64::total_cmp);
-    [1, 2, 3].map(|quarter| values[quarter * values.len() / 4])
-}
 
 pub fn of_openraft() {
     const TURNS: usize = 101;

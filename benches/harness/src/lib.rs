@@ -9,6 +9,7 @@
 #[allow(missing_debug_implementations)]
 mod counting;
 pub mod fresh;
+mod quartiles;
 mod random;
 mod statistics;
 #[cfg(target_os = "linux")]

@@ -1,5 +1,7 @@
 //! Summarizes the measurements that criterion does not make.
 
+use crate::quartiles::quartiles;
+
 /// The times above which [`slow_steps`] counts a step. The tables' headings name them.
 const SLOW_NS: [f64; 3] = [3e3, 30e3, 300e3];
 
@@ -9,9 +11,7 @@ const SLOW_NS: [f64; 3] = [3e3, 30e3, 300e3];
 ///
 /// If there are no values.
 pub fn median(values: impl IntoIterator<Item = f64>) -> f64 {
-    let mut values = Vec::from_iter(values);
-    values.sort_by(f64::total_cmp);
-    values[values.len() / 2]
+    quartiles(values)[1]
 }
 
 /// Returns how many of 100,000 steps took longer than 3, 30 and 300 µs.
