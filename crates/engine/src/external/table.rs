@@ -106,7 +106,22 @@ pub(super) struct InterruptedSeries {
     pub(super) missed_updates: u32,
 }
 
+impl InterruptedSeries {
+    /// Returns the value up to which snapshots have counted the series. It is older than
+    /// [`value`](InterruptedSeries::value) if the series was removed before the next snapshot.
+    #[inline]
+    pub(super) fn counted(&self) -> &Baseline {
+        self.start.baseline().unwrap_or(&self.value)
+    }
+}
+
 impl Entry {
+    /// See [`ExternalHandle::is_evicted`].
+    #[inline]
+    pub(super) fn is_evicted(&self) -> bool {
+        self.handle.as_ref().is_some_and(ExternalHandle::is_evicted)
+    }
+
     /// Returns the state from which a later series can resume, or `None` if this series is not
     /// cumulative. The registry must have removed or ended the series.
     #[inline]

@@ -136,7 +136,7 @@ impl<'a> Update<'a> {
                 && entry.handle.as_ref().is_some_and(|handle| !handle.is_evicted());
             // The registry evicts a series when the application registers the same name. Its
             // replacement resumes it, so that the earlier value is not counted again.
-            if entry.handle.as_ref().is_some_and(ExternalHandle::is_evicted) {
+            if entry.is_evicted() {
                 let last = entry.to_interrupted(&self.values);
                 interrupted.extend(last.map(|last| (self.key[..].into(), last)));
             }
@@ -146,8 +146,9 @@ impl<'a> Update<'a> {
         let last_update = last.as_ref().map_or(last_update, |last| last.update_number);
         let previous =
             previous.or_else(|| last.as_ref().map(|last| (last.value.clone(), last.reported)));
-        let after_change = previous
-            .and_then(|previous| self.start_with_other_buckets((value, reported), previous));
+        let after_change = previous.and_then(|previous| {
+            self.start_with_other_buckets((value, reported), previous, last.as_ref())
+        });
         let earlier = (last.as_ref().filter(|_| after_change.is_none()))
             .and_then(|last| last.value.histogram().cloned());
         let mut total = value.total(kind);

@@ -78,6 +78,29 @@ fn targets_with_and_without_the_lossless_format_share_a_histogram_in_either_orde
 }
 
 #[test]
+fn a_poll_that_no_snapshot_has_counts_after_its_buckets_give_way() {
+    let (peer, fixture) = (Fixture::new(), Fixture::new());
+    let serve = target(&fixture, "a");
+    let mut increase = 0;
+    for poll in 0..4 {
+        record(&peer, 10);
+        serve(PageFormat::Text, &encode(&peer, PageFormat::Text));
+        let earlier = fixture.engine.refresh();
+        fixture.advance(1);
+        if poll == 1 {
+            // The application's histogram evicts the series that were just polled.
+            record(&fixture, 0);
+        }
+        let now = fixture.engine.refresh();
+        let delta = now.since(&earlier);
+        increase += delta.histogram("wait_seconds").map_or(0, |new| new.count())
+            + delta.counter("wait_seconds_count").unwrap_or(0);
+    }
+    // The first poll is the baseline.
+    assert_eq!(increase, 30);
+}
+
+#[test]
 fn inconsistent_buckets_join_a_histogram_with_their_total_count() {
     let fixture = Fixture::new();
     record(&fixture, 1);

@@ -6,6 +6,7 @@
 
 use super::Update;
 use crate::HistogramSnapshot;
+use crate::external::table::InterruptedSeries;
 use crate::external::value::{Reading, ReportedBuckets, has_other_buckets};
 use crate::external::{ExternalValue, Origin, SeriesKey};
 use std::sync::Arc;
@@ -16,12 +17,13 @@ use tachometer_model::snapshot::histogram::parts::{Parts, Sums};
 
 impl Update<'_> {
     /// Returns the start of a histogram whose buckets differ from those of its `previous` value, or
-    /// `None` for any other series.
+    /// `None` for any other series. `last` is the series with that value, if it was interrupted.
     #[inline]
     pub(super) fn start_with_other_buckets(
         &self,
         (value, reported): Reading<'_>,
         (previous, reported_before): (Baseline, ReportedBuckets),
+        last: Option<&InterruptedSeries>,
     ) -> Option<Start> {
         let (ExternalValue::Histogram(current), Some(previous)) = (value, previous.histogram())
         else {
@@ -33,11 +35,12 @@ impl Update<'_> {
         {
             return None;
         }
-        let has_same_scale = current.unit().divisor() == previous.unit().divisor();
-        let sum = Some(previous.sum_exported()).filter(|sum| has_same_scale && sum.is_finite());
         if previous.is_empty() || current.count() < previous.count() {
             return Some(Start::RESET);
         }
+        let previous = last.and_then(|last| last.counted().histogram()).unwrap_or(previous);
+        let has_same_scale = current.unit().divisor() == previous.unit().divisor();
+        let sum = Some(previous.sum_exported()).filter(|sum| has_same_scale && sum.is_finite());
         let counted = rewind(current, None, previous.count(), sum);
         Some(counted.map_or_else(Start::unknown, |it| Start::at(Baseline::Histogram(Arc::new(it)))))
     }
@@ -91,18 +94,17 @@ impl Update<'_> {
         }
     }
 
-    /// Returns the last value of the series `key`, if it was last set after the update `after` and
-    /// before this one.
+    /// Returns the last [counted](InterruptedSeries::counted) value of the series `key`, if it was
+    /// last set after the update `after` and before this one.
     #[inline]
     fn last_value(&self, key: SeriesKey<'_>, after: u64) -> Option<Baseline> {
         let mut bytes = Vec::new();
         key.encode_into(&mut bytes);
+        let counted = |series: &InterruptedSeries| (series.update_number, series.counted().clone());
         let (update_number, value) = match self.table.series.get(&bytes[..]) {
+            Some(entry) if entry.is_evicted() => counted(&entry.to_interrupted(&self.values)?),
             Some(entry) => (entry.update_number, self.values.get(entry.store_index)),
-            None => {
-                let series = self.table.interrupted.get(&bytes[..])?;
-                (series.update_number, series.value.clone())
-            }
+            None => counted(self.table.interrupted.get(&bytes[..])?),
         };
         (after < update_number && update_number < self.table.update_number).then_some(value)
     }
