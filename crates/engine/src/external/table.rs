@@ -134,6 +134,10 @@ impl Entry {
         let external = handle.value();
         let start = external.start.clone().without_time();
         let (start, first_id) = match external.last_value_in_snapshots() {
+            // No snapshot has had a newer value, so what another form has counted still applies.
+            Some(last) if start.resumed_from().is_some_and(|from| is_same(from, &last)) => {
+                (start, Some(handle.first_id()))
+            }
             Some(last) => (start.resumed(last), Some(handle.first_id())),
             None => (start, None),
         };
@@ -148,6 +152,15 @@ impl Entry {
             update_number,
             missed_updates: 0,
         })
+    }
+}
+
+#[inline]
+fn is_same(left: &Baseline, right: &Baseline) -> bool {
+    match (left, right) {
+        (Baseline::Float(left), Baseline::Float(right)) => left == right,
+        (Baseline::Histogram(left), Baseline::Histogram(right)) => left == right,
+        _ => false,
     }
 }
 

@@ -175,7 +175,7 @@ impl<'a> Update<'a> {
             (start, None)
         });
         let counted = self.counted_in_other_form(key, value, last_update, earlier.as_deref());
-        let start = start.counted_until(counted);
+        let start = if counted.is_some() { start.counted_until(counted) } else { start };
         let store = self.table.published.clone();
         let mut external = ExternalSeries::new(store, store_index, value.role(), start.clone());
         external.resumed_id = resumed_id;

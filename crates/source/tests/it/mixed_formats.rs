@@ -101,6 +101,29 @@ fn a_poll_that_no_snapshot_has_counts_after_its_buckets_give_way() {
 }
 
 #[test]
+fn a_float_histogram_that_is_split_beside_buckets_loses_no_poll() {
+    let (peer, fixture) = (Fixture::new(), Fixture::new());
+    let waits = peer.registry.metric("wait_seconds", "Waits.").float_histogram(&[1.0]).unwrap();
+    let mut targets = vec![(PageFormat::Json, target(&fixture, "a"))];
+    let mut increase = 0;
+    for poll in 0..6 {
+        if poll == 2 {
+            targets.push((PageFormat::Text, target(&fixture, "b")));
+        }
+        waits.record(0.5);
+        targets.iter().for_each(|(format, serve)| serve(*format, &encode(&peer, *format)));
+        let earlier = fixture.engine.refresh();
+        fixture.advance(1);
+        let now = fixture.engine.refresh();
+        let delta = now.since(&earlier);
+        increase += delta.histogram("wait_seconds").map_or(0, |new| new.count())
+            + delta.counter("wait_seconds_count").unwrap_or(0);
+    }
+    // The first poll of each target is its baseline.
+    assert_eq!(increase, 5 + 3);
+}
+
+#[test]
 fn inconsistent_buckets_join_a_histogram_with_their_total_count() {
     let fixture = Fixture::new();
     record(&fixture, 1);

@@ -124,30 +124,36 @@ impl Table {
         else {
             return;
         };
-        if refusal.cause == Cause::Bounds {
+        let resumed = if refusal.cause == Cause::Bounds {
             self.split_histograms.insert(name, self.update_number);
+            Some((Kind::FloatHistogram, start))
         } else if refusal.cause == Cause::BucketLayout
             && let Some(target) = registry.definition_of(&refusal.name)
         {
             let convert = |baseline: &Baseline| {
                 Some(Baseline::Histogram(Arc::new(reshape(baseline.histogram()?, &target, None)?)))
             };
-            if let Some(start) = start.converted(convert)
-                && let Some(value) = start.resumed_from().cloned()
-            {
-                let interrupted = InterruptedSeries {
-                    kind: target.kind,
-                    reported,
-                    total: None,
-                    value,
-                    start,
-                    first_id: resumed_id,
-                    update_number: last_update,
-                    missed_updates: 0,
-                };
-                self.interrupted.insert(key, interrupted);
-            }
+            let converted = start.converted(convert).map(|start| (target.kind, start));
             self.reshaped_histograms.insert(name, (target, self.update_number));
+            converted
+        } else {
+            None
+        };
+        // The new form counts from the last value that snapshots had of the refused series.
+        if let Some((kind, start)) = resumed
+            && let Some(value) = start.resumed_from().cloned()
+        {
+            let interrupted = InterruptedSeries {
+                kind,
+                reported,
+                total: None,
+                value,
+                start,
+                first_id: resumed_id,
+                update_number: last_update,
+                missed_updates: 0,
+            };
+            self.interrupted.insert(key, interrupted);
         }
     }
 }
