@@ -86,10 +86,10 @@
 //! | Native histogram | `NAME_count`, `NAME_sum`, and `le` buckets if the response also has them. The native buckets are available only to a [`Receiver`] |
 //! | Summary | `NAME{quantile}` as a [summary](crate::Kind::Summary), `NAME_sum` as a gauge, `NAME_count` as a float counter |
 //!
-//! If a metric with the same name already exists, a source's histogram may be converted to that
-//! metric's buckets. This happens if one of the two is an HDR histogram and the other is a
-//! float histogram. A source's float histogram is also converted if the application has a float
-//! histogram with the same name and different bounds.
+//! If one source has an HDR histogram and others have `le` buckets or a float histogram of the same
+//! name, the metric is a float histogram with the bounds that those others share. The HDR series
+//! keep their precision. If the application has a histogram of that name, a source's buckets are
+//! converted to those of the application, as for [`include`](fn@include).
 //!
 //! A counter or histogram that decreases is treated as reset at the source. Its series ends and a
 //! new one begins, so rates and pushed deltas are never negative.

@@ -35,8 +35,9 @@ pub(super) fn set_family(
     labels: impl Fn(&[(String, String)], Option<(&'static str, f64)>) -> LabelPairs,
 ) {
     let name = || escape_metric_name(&family.name);
-    let is_histogram = family.kind == SampleKind::Histogram;
-    let histogram = if is_histogram { update.histogram_to_join(&name()) } else { None };
+    let must_join = family.kind == SampleKind::Histogram && update.has_histogram(&name());
+    let bounds = if must_join { shared_bounds(family) } else { None };
+    let histogram = bounds.and_then(|bounds| update.histogram_to_join(&name(), &bounds));
     let info = if family.name.ends_with("_info") { update.definition_of(&name()) } else { None };
     let counts = counts_of_summary(samples, family);
     for (index, sample) in family.series.iter().enumerate() {
@@ -48,6 +49,10 @@ pub(super) fn set_family(
             continue;
         }
         flatten_sample(family, sample, &mut |mut flat| {
+            // The last bucket only repeats the count, which can exist beside the histogram.
+            if must_join && flat.bound_label == Some(("le", f64::INFINITY)) {
+                return;
+            }
             if let Some(info) = &info
                 && [flat.kind, info.kind]
                     .iter()
@@ -83,16 +88,32 @@ fn counts_of_summary<'a>(samples: &'a Samples, sums: &SampleFamily) -> &'a [Samp
 /// Pairs of an upper bound and a cumulative count, followed by the count and the sum.
 type BucketsAndTotals<'a> = (&'a [(f64, f64)], f64, f64);
 
+/// Returns `None` unless `value` is a histogram with a finite bound.
 fn buckets_of(value: &SampleValue) -> Option<BucketsAndTotals<'_>> {
-    match value {
-        SampleValue::Classic(ClassicHistogram { buckets, count, sum }) if !buckets.is_empty() => {
-            Some((buckets, *count, sum.unwrap_or(f64::NAN)))
+    let (buckets, count, sum) = match value {
+        SampleValue::Classic(ClassicHistogram { buckets, count, sum }) => {
+            (buckets, *count, sum.unwrap_or(f64::NAN))
         }
-        SampleValue::Native(NativeHistogram { classic, count, sum, .. }) => {
-            Some((classic, *count, *sum))
-        }
-        _ => None,
-    }
+        SampleValue::Native(NativeHistogram { classic, count, sum, .. }) => (classic, *count, *sum),
+        _ => return None,
+    };
+    buckets.iter().any(|(bound, _)| bound.is_finite()).then_some((buckets, count, sum))
+}
+
+/// Returns the finite bounds at which all series of `family` that have [buckets](buckets_of) have
+/// a count, in ascending order. Returns `None` if there is no such series.
+fn shared_bounds(family: &SampleFamily) -> Option<Vec<f64>> {
+    let sorted_bounds = |(buckets, _, _): BucketsAndTotals<'_>| {
+        let mut bounds = Vec::from_iter(buckets.iter().map(|it| it.0).filter(|it| it.is_finite()));
+        bounds.sort_by(f64::total_cmp);
+        bounds.dedup();
+        bounds
+    };
+    let lists = family.series.iter().filter_map(|sample| buckets_of(&sample.value));
+    lists.map(sorted_bounds).reduce(|mut shared, bounds| {
+        shared.retain(|bound| bounds.binary_search_by(|it| it.total_cmp(bound)).is_ok());
+        shared
+    })
 }
 
 /// Calls `visit` with each engine series that `sample` yields.

@@ -12,7 +12,7 @@ use super::{ExternalValue, LabelPairs, SeriesKey};
 use crate::registry::external::{Cause, ExternalHandle, NewSeries, Refusal};
 use crate::{Definition, Error, Kind};
 use std::sync::Arc;
-use tachometer_model::definition::is_histogram;
+use tachometer_model::definition::{DefinitionExt as _, is_histogram};
 use tachometer_model::external::{ExternalSeries, StoreIndex, Values, VersionedHistogram};
 use tachometer_model::layout::Start;
 
@@ -35,8 +35,8 @@ pub struct Update<'a> {
 #[derive(Debug)]
 struct PendingSeries {
     key: Box<[u8]>,
-    /// The [metric name](SeriesKey::name), if the series is a histogram.
-    histogram_name: Option<String>,
+    /// The [metric name](SeriesKey::name) and the bounds, if the series is a histogram.
+    histogram: Option<(String, &'static [f64])>,
     reported: ReportedBuckets,
     start: Start,
     /// See [`ExternalSeries::resumed_id`].
@@ -180,10 +180,10 @@ impl<'a> Update<'a> {
         let mut external = ExternalSeries::new(store, store_index, value.role(), start.clone());
         external.resumed_id = resumed_id;
         let (definition, labels) = describe();
-        let histogram_name = is_histogram(kind).then(|| key.name.to_owned());
+        let histogram = is_histogram(kind).then(|| (key.name.to_owned(), definition.bounds()));
         let pending = PendingSeries {
             key: self.key[..].into(),
-            histogram_name,
+            histogram,
             reported,
             start,
             resumed_id,

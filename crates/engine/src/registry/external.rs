@@ -12,18 +12,23 @@
 //! No two metrics share the name of a sample, with one exception. A process that drops the buckets
 //! of a histogram exports only `NAME_count` and `NAME_sum`. Such scraped series can exist beside the
 //! histogram `NAME` of other processes, if their labels differ.
+//!
+//! A series that has only counts at bounds cannot be given HDR buckets without inventing values.
+//! When it joins an HDR histogram, snapshots therefore have that metric as a float histogram, in
+//! which the other series keep their HDR buckets. See [`Tables::float_form`].
 
 use super::registration::Flag;
 use super::series_labels::SeriesLabels;
 use super::{MetricFamily, Registration, Registry, Tables, checked_labels};
-use crate::{Definition, Error, Kind};
+use crate::{Buckets, Definition, Error, HistogramSnapshot, Kind};
 use std::borrow::Cow;
 use std::sync::Arc;
 use tachometer_kernel::locks;
 use tachometer_model::bounds;
-use tachometer_model::definition::{DefinitionExt as _, as_exported, is_counter};
+use tachometer_model::definition::{DefinitionExt as _, as_exported, is_counter, widened};
 use tachometer_model::external::ExternalSeries;
 use tachometer_model::layout::{Labels, ValueSource};
+use tachometer_model::snapshot::histogram::HistogramExt as _;
 use tachometer_model::summary::settings_of;
 
 /// An external series to be added to a registry.
@@ -136,13 +141,21 @@ impl Registry {
     }
 
     /// See [`Update::histogram_to_join`](crate::external::Update::histogram_to_join).
-    pub(crate) fn histogram_to_join(&self, name: &str) -> Option<Arc<Definition>> {
+    pub(crate) fn histogram_to_join(&self, name: &str, bounds: &[f64]) -> Option<Arc<Definition>> {
         self.inner.with_tables(|tables| {
-            let family = tables.families.get(name).filter(|family| !family.is_summary())?;
-            // An imported float histogram gives way to `NAME_bucket` instead.
-            let stays = family.definition.kind == Kind::Histogram
-                || family.definition.kind == Kind::FloatHistogram && !family.is_imported;
-            stays.then(|| family.exported_definition())
+            let family = tables.families.get(name).filter(|family| family.keeps_its_samples())?;
+            let definition = family.exported_definition();
+            if definition.kind == Kind::FloatHistogram {
+                return Some(definition);
+            }
+            tables.float_form(name, bounds).or((!family.is_imported).then_some(definition))
+        })
+    }
+
+    /// See [`Update::has_histogram`](crate::external::Update::has_histogram).
+    pub(crate) fn has_histogram(&self, name: &str) -> bool {
+        self.inner.with_tables(|tables| {
+            tables.families.get(name).is_some_and(MetricFamily::keeps_its_samples)
         })
     }
 
@@ -228,6 +241,19 @@ impl MetricFamily {
         settings_of(&self.definition).is_some()
     }
 
+    /// Whether this is a histogram that does not give way to series named `NAME_bucket`, as an
+    /// imported float histogram does.
+    fn keeps_its_samples(&self) -> bool {
+        let kind = self.definition.kind;
+        !self.is_summary()
+            && (kind == Kind::Histogram || kind == Kind::FloatHistogram && !self.is_imported)
+    }
+
+    /// Whether the application has neither registered this metric nor any series of it.
+    fn is_all_external(&self) -> bool {
+        self.is_imported && self.all_series().all(|series| series.is_external())
+    }
+
     fn has_live_series(&self) -> bool {
         self.all_series().any(|series| !series.registration.has(Flag::Ended))
     }
@@ -250,7 +276,63 @@ fn can_reshape(from: &Definition, to: &Definition) -> bool {
     }
 }
 
+/// Returns those of `bounds` that are also in `others`. Both lists are ascending.
+fn shared_bounds(bounds: &[f64], others: &[f64]) -> Vec<f64> {
+    let is_shared =
+        |bound: &f64| others.get(others.partition_point(|it| it < bound)) == Some(bound);
+    bounds.iter().copied().filter(is_shared).collect()
+}
+
 impl Tables {
+    /// Returns the float histogram as which snapshots have the metric `name`, if its definition is
+    /// of another kind.
+    fn current_float_form(&self, name: &str) -> Option<&Arc<Definition>> {
+        let converted = self.converted_histograms.get(name)?.as_ref();
+        converted.filter(|converted| converted.kind == Kind::FloatHistogram)
+    }
+
+    /// Returns the float histogram that the HDR histogram `name` becomes when a series with counts
+    /// at `bounds` joins it. Returns `None` if there is no such histogram, or it cannot change.
+    ///
+    /// HDR buckets give a count at any bound, so the result has the bounds that all the other series
+    /// share, in whichever order they join.
+    fn float_form(&self, name: &str, bounds: &[f64]) -> Option<Arc<Definition>> {
+        let family = self.families.get(name).filter(|family| !family.is_summary())?;
+        if as_exported(&family.definition).kind != Kind::Histogram {
+            return None;
+        }
+        let shared = match self.current_float_form(name) {
+            Some(current) => {
+                let shared = shared_bounds(current.bounds(), bounds);
+                if shared == current.bounds() {
+                    return Some(current.clone());
+                }
+                shared
+            }
+            None => bounds.iter().copied().filter(|bound| *bound >= 0.0).collect(),
+        };
+        if !family.is_all_external() {
+            return None;
+        }
+        // Lists of bounds are never freed, so this one counts towards the limit on received lists.
+        let mut carrier = HistogramSnapshot::empty_of(&family.definition);
+        carrier.set_exported_bounds(&shared);
+        let buckets = Some(carrier.exported_bounds()).filter(|it| *it != Buckets::Auto)?;
+        Some(Arc::new(Definition { buckets, ..widened(&family.definition) }))
+    }
+
+    /// Makes snapshots have a histogram as its [float form](Tables::float_form) `form`.
+    fn set_float_form(&mut self, form: Arc<Definition>) {
+        match self.current_float_form(&form.name) {
+            Some(current) if Arc::ptr_eq(current, &form) => return,
+            // A series of a float histogram cannot change its bounds. The tables offer the evicted
+            // series again, and resume them.
+            Some(_) => self.evict_series(&form.name),
+            None => self.edits.discard(),
+        }
+        self.converted_histograms.insert(form.name.clone(), Some(form));
+    }
+
     /// Adds an external series, and creates its family if necessary.
     fn insert_external(
         &mut self,
@@ -275,14 +357,29 @@ impl Tables {
             && (self.families.get(&format!("{}_bucket", definition.name)))
                 .is_some_and(|buckets| buckets.is_imported && is_counter(buckets.definition.kind));
         let may_share_names = external.store.is_scraped() && !replaces_buckets;
-        while let Some(conflicting) = self.conflicting_family(&definition, may_share_names) {
+        let is_form_of_series = |form: &Arc<Definition>| {
+            (form.unit, form.precision, form.bounds())
+                == (definition.unit, definition.precision, definition.bounds())
+        };
+        let float_form = (definition.kind == Kind::FloatHistogram)
+            .then(|| self.float_form(&definition.name, definition.bounds()))
+            .flatten()
+            .filter(is_form_of_series);
+        while float_form.is_none()
+            && let Some(conflicting) = self.conflicting_family(&definition, may_share_names)
+        {
             let current = conflicting.definition.clone();
             // Evict an imported family whose series have all ended. Also evict the external float
             // histogram `NAME` if the new series is named `NAME_bucket`. The table that owns the
             // histogram then splits it into plain `_bucket`, `_sum` and `_count` series. Likewise,
             // an info metric gives way to the gauge that a process exports after dropping a label.
+            // External float histograms give way to a histogram at full resolution, and then join it.
             let can_evict = conflicting.is_imported
                 && (replaces_buckets
+                    || definition.kind == Kind::Histogram
+                        && current.name == definition.name
+                        && can_reshape(&current, &definition)
+                        && conflicting.is_all_external()
                     || !conflicting.has_live_series()
                     || is_buckets_of(&definition, &current)
                     || (current.kind, definition.kind) == (Kind::Info, Kind::Gauge)
@@ -332,6 +429,9 @@ impl Tables {
             // The definition has changed, so the next layout must be built from scratch.
             self.edits.discard();
         }
+        if let Some(form) = float_form {
+            self.set_float_form(form);
+        }
         self.insert(&registration);
         Ok(ExternalHandle { registration })
     }
@@ -365,13 +465,18 @@ impl Tables {
 
     /// Removes a family that is imported or gives way, with all of its series.
     pub(super) fn evict_family(&mut self, name: &str) {
+        self.evict_series(name);
+        self.remove_family_if_unused(name);
+    }
+
+    /// Removes all series of the family `name`.
+    fn evict_series(&mut self, name: &str) {
         if let Some(family) = self.families.get_mut(name) {
             family.series = Default::default();
             family.waiting = Default::default();
         }
         // These removals were not logged as edits, so the next layout must be built from scratch.
         self.edits.discard();
-        self.remove_family_if_unused(name);
     }
 
     /// Evicts the imported metrics that conflict with the application's metric `definition`. A
@@ -384,6 +489,12 @@ impl Tables {
             || self.families.get(&definition.name).is_some_and(|family| !family.is_imported)
         {
             return;
+        }
+        // The application's histogram must not inherit the bounds of external series.
+        if self.current_float_form(&definition.name).is_some()
+            && self.families.get(&definition.name).is_some_and(MetricFamily::is_all_external)
+        {
+            self.evict_family(&definition.name);
         }
         // A histogram with explicit bounds is exported like the imported one, whose series can stay.
         if let Cow::Owned(exported) = as_exported(definition)

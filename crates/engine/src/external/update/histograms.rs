@@ -13,11 +13,23 @@ use tachometer_model::definition::{DefinitionExt as _, canonical_bound};
 use tachometer_model::external::{Baseline, StoreIndex};
 
 impl Update<'_> {
-    /// Returns the histogram with which the series `NAME_bucket` would conflict, if there is one.
-    /// Such buckets can only be [joined](Update::join_histogram) to that histogram.
+    /// Whether the registry has a histogram with which the series `NAME_bucket` would conflict.
+    /// Such buckets can only be [joined](Update::join_histogram) to that histogram, so this table
+    /// stops splitting its own histogram `name`.
     #[inline]
-    pub fn histogram_to_join(&self, name: &str) -> Option<Arc<Definition>> {
-        self.table.registry.upgrade()?.histogram_to_join(name)
+    pub fn has_histogram(&mut self, name: &str) -> bool {
+        let exists = self.table.registry.upgrade().is_some_and(|it| it.has_histogram(name));
+        if exists {
+            self.table.split_histograms.remove(name);
+        }
+        exists
+    }
+
+    /// Returns the definition with which series that have counts at the ascending, finite `bounds`
+    /// can [join](Update::join_histogram) the histogram `name`, or `None` if they cannot.
+    #[inline]
+    pub fn histogram_to_join(&self, name: &str, bounds: &[f64]) -> Option<Arc<Definition>> {
+        self.table.registry.upgrade()?.histogram_to_join(name, bounds)
     }
 
     /// Sets a series of the histogram `target` from pairs of an upper bound and a cumulative count.
@@ -115,7 +127,7 @@ impl Table {
     ) {
         let PendingSeries {
             key,
-            histogram_name: Some(name),
+            histogram: Some((name, bounds)),
             reported,
             start,
             resumed_id,
@@ -128,7 +140,10 @@ impl Table {
             self.split_histograms.insert(name, self.update_number);
             Some((Kind::FloatHistogram, start))
         } else if refusal.cause == Cause::BucketLayout
-            && let Some(target) = registry.definition_of(&refusal.name)
+            && let Some(target) = registry.histogram_to_join(&refusal.name, bounds).or_else(|| {
+                // The refusal may come from a float histogram that has standalone series.
+                registry.definition_of(&refusal.name).filter(|it| it.kind == Kind::FloatHistogram)
+            })
         {
             let convert = |baseline: &Baseline| {
                 Some(Baseline::Histogram(Arc::new(reshape(baseline.histogram()?, &target, None)?)))
