@@ -6,6 +6,7 @@
 
 use super::limits::{Limits, span};
 use super::selector::Selector;
+use super::spelling::Spelling;
 use super::tally::Tally;
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,6 +30,7 @@ pub(super) struct Meter {
     has_seen_errors: bool,
     /// Whether the counter of errors has had the names of the selected labels.
     has_seen_error_labels: bool,
+    error_spelling: Spelling,
     has_unknown_unit: bool,
     /// The first reason why operations may be missing from the counts.
     loss: Option<String>,
@@ -39,6 +41,7 @@ pub(super) struct Meter {
 impl Meter {
     pub(super) fn new(latency: Selector, errors: Option<Selector>, first: &Arc<Snapshot>) -> Meter {
         Meter {
+            error_spelling: Spelling::new(errors.as_ref()),
             latency,
             errors,
             started: first.elapsed(),
@@ -117,7 +120,10 @@ impl Meter {
                 self.has_seen_errors = true;
                 self.tally.failed += increase;
             }
-            Err(_) => self.has_seen_error_labels |= errors.is_counter_with_label_names(later),
+            Err(_) => {
+                self.has_seen_error_labels |= errors.is_counter_with_label_names(later);
+                self.error_spelling.add(errors, later);
+            }
         }
     }
 
@@ -154,8 +160,8 @@ impl Meter {
         self.has_seen_errors
     }
 
-    /// Warns if the labels of the errors have selected no series. That does not fail the test,
-    /// because a misspelt value looks like a run without errors.
+    /// Warns if the labels of the errors have selected no series. That alone does not fail the
+    /// test, because a run without errors may never create their series.
     pub(super) fn log_missing_errors(&mut self) {
         let Some(errors) = &self.errors else { return };
         if self.has_seen_error_labels && !self.has_seen_errors && !self.has_logged_missing_errors {
@@ -191,6 +197,13 @@ impl Meter {
             && let Err(error) = self.previous.counter_with(&errors.name, &errors.labels())
         {
             messages.push(format!("the error rate was not checked: {error}"));
+        }
+        if limits.error_rate.is_some()
+            && !self.has_seen_errors
+            && let Some(errors) = &self.errors
+            && let Some(mistake) = self.error_spelling.mistake(errors)
+        {
+            messages.push(format!("the error rate was not checked: {mistake}"));
         }
         if (limits.p99.is_some() || limits.error_rate.is_some())
             && let Some(loss) = &self.loss

@@ -9,6 +9,7 @@ mod limits;
 mod meter;
 mod report;
 mod selector;
+mod spelling;
 mod tally;
 mod thinned;
 mod trend;
@@ -211,7 +212,7 @@ impl Soak {
         if let Some(reason) = self.interruption {
             report.unchecked.push(format!("a part of the run was not checked: {reason}"));
         }
-        // A misspelt label value looks like a run without errors, so show the difference.
+        // A wrong label value can look like a run without errors, so show the difference.
         if self.limits.error_rate.is_some() {
             meter.log_missing_errors();
             let state = if meter.has_seen_errors() { "found" } else { "not found" };

@@ -451,6 +451,49 @@ fn a_missing_series_means_no_errors_only_if_the_counter_has_its_labels() {
     assert_unchecked(&run("result", 1), "went to its overflow series");
 }
 
+/// Runs a test that selects the errors by `labels`, while each of `results` occurs every second.
+fn run_with_results(labels: &[(&str, &str)], results: &[&str]) -> SoakReport {
+    let test = Collector::new();
+    let latency = test.registry().histogram(LATENCY, "Latency.").unwrap();
+    let metric = test.registry().metric("requests_total", "Requests.").keys(["method", "result"]);
+    let requests: FamilyOf<Counter, [String; 2]> = metric.family_of().unwrap();
+    let soak = start(&test, limits().errors("requests_total", labels));
+    observe(&test, soak, |_| {
+        latency.record_duration(MS);
+        for result in results {
+            requests.at(["post", result]).inc();
+            requests.at(["posts", result]).inc();
+        }
+    })
+}
+
+#[test]
+fn a_misspelt_label_value_does_not_pass() {
+    let typos = ["faild", "fialed", "failled", "FAILED"].map(|typo| (typo, "failed"));
+    for (selected, existing) in typos.into_iter().chain([("no", "true"), ("5XX", "5xx")]) {
+        let report = run_with_results(&[("result", selected)], &["ok", existing]);
+        let cause = format!("with result={existing:?}, but none with result={selected:?}");
+        assert_unchecked(&report, &cause);
+    }
+    let report = run_with_results(&[("method", "psot"), ("result", "failed")], &["failed"]);
+    assert_unchecked(&report, r#"with method="post", but none with method="psot""#);
+}
+
+#[test]
+fn a_healthy_run_passes_although_its_label_values_are_alike() {
+    for (selected, existing) in [
+        ("500", "200"),
+        ("http_5xx", "http_2xx"),
+        ("nack", "ack"),
+        ("unavailable", "available"),
+        ("rejected", "redirected"),
+        ("false", "true"),
+        ("", "true"),
+    ] {
+        run_with_results(&[("method", "post"), ("result", selected)], &[existing]).assert_passed();
+    }
+}
+
 #[test]
 fn a_label_value_that_selects_no_errors_is_logged_once() {
     let Some(log) = isolated_stderr(|| {
