@@ -52,6 +52,7 @@ use ledger::Ledger;
 use scheduler::{Event, FlushRequest, LatestSnapshot, Removals, Scheduler, Shared};
 use sender::Sender;
 use spool::Spool;
+use status::is_drained;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock, mpsc};
@@ -238,21 +239,32 @@ impl Pusher {
 }
 
 impl Inner {
+    /// Takes a snapshot for the next push, and returns its generation.
+    fn take_snapshot(&self) -> u64 {
+        let snapshot = self.engine.refresh();
+        let generation = snapshot.generation();
+        self.shared.record_snapshot(snapshot);
+        generation
+    }
+
     /// See [`Pusher::flush`].
     fn flush(&self) -> Flush {
         if self.thread.is_forked() || self.thread.is_current() {
             return Flush::default();
         }
         let deadline = Deadline::after(self.flush_timeout).0;
+        let generation = self.take_snapshot();
         let flush_once = || {
-            self.shared.record_snapshot(self.engine.refresh());
             let (reply, replies) = mpsc::channel();
-            self.events.send(Event::Flush(FlushRequest { deadline, reply })).ok()?;
+            self.events.send(Event::Flush(FlushRequest { generation, deadline, reply })).ok()?;
             replies.recv().ok()
         };
         let reply = match flush_once() {
             // A series that replaces a removed one is sent only after that one's final value.
-            Some(reply) if reply.has_withheld_series && reply.flush.is_complete() => flush_once(),
+            Some(reply) if reply.has_withheld_series && is_drained(&reply.flush.targets) => {
+                self.take_snapshot();
+                flush_once()
+            }
             reply => reply,
         };
         // A thread that is stopping does not reply.
@@ -269,9 +281,9 @@ impl Inner {
         let stop = || {
             // Take the snapshot here, so that a slow snapshot delays the caller and not the
             // targets.
-            self.shared.record_snapshot(self.engine.refresh());
+            let generation = self.take_snapshot();
             // This fails only if the thread has already exited.
-            let _ = self.events.send(Event::Stop);
+            let _ = self.events.send(Event::Stop(generation));
             self.thread.join().unwrap_or_default()
         };
         self.flush.get_or_init(stop).clone()

@@ -85,18 +85,21 @@ pub(super) enum Event {
     Finished(usize, Attempt),
     /// A snapshot has been recorded, and a caller waits for its delivery.
     Flush(FlushRequest),
-    /// The final snapshot has been recorded, so the thread flushes and exits.
-    Stop,
+    /// The final snapshot, which has this generation, has been recorded, so the thread flushes and
+    /// exits.
+    Stop(u64),
 }
 
 /// A call of [`Pusher::flush`](crate::Pusher::flush).
 #[derive(Debug)]
 pub(super) struct FlushRequest {
+    /// The generation of the snapshot that the call took.
+    pub(super) generation: u64,
     pub(super) deadline: Instant,
     pub(super) reply: mpsc::Sender<FlushReply>,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub(super) struct FlushReply {
     pub(super) flush: Flush,
     /// Whether a target has left out a live series, which its next push includes.
@@ -126,7 +129,7 @@ impl Scheduler {
             self.update_target(index, |_, _, _| {});
         }
 
-        let mut flush_deadline = None;
+        let (mut flush_deadline, mut final_generation) = (None, 0);
         loop {
             let push_times = self.targets.iter().filter_map(|target| target.next_push_at);
             let deadlines = self.flush_requests.iter().map(|request| request.deadline);
@@ -142,7 +145,10 @@ impl Scheduler {
             match event {
                 Ok(Event::Finished(index, attempt)) => self.finish_attempt(index, attempt),
                 Ok(Event::Flush(request)) if !self.is_stopping => self.begin_flush(request),
-                Ok(Event::Stop) => flush_deadline = Some(self.begin_final_flush()),
+                Ok(Event::Stop(generation)) => {
+                    final_generation = generation;
+                    flush_deadline = Some(self.begin_final_flush());
+                }
                 Ok(Event::Flush(_)) | Err(_) => {}
             }
             self.prepare_due_pushes();
@@ -150,7 +156,7 @@ impl Scheduler {
 
             let is_over = |sender: &Sender| sender.mailbox.lock().is_flush_over(Instant::now());
             if flush_deadline.is_some() && self.senders.iter().all(is_over) {
-                return self.close();
+                return self.close(final_generation);
             }
         }
     }
@@ -284,22 +290,25 @@ impl Scheduler {
             |target: &TargetState| target.spool.len() == 0 || target.is_left_out_of_flush();
         let is_over = self.targets.iter().all(is_done);
         let now = Instant::now();
-        let has_loss = self.targets.iter().any(|target| target.has_lost_data);
+        let last_loss = self.last_loss();
         let mut status = self.shared.status.lock().clone();
         for (status, target) in status.iter_mut().zip(&self.targets) {
             // The snapshot is not delivered until the pusher that is being replaced sends it.
             status.waiting += usize::from(target.is_standing_by());
         }
-        let reply = FlushReply {
-            flush: Flush::new(status, has_loss),
-            has_withheld_series: self.targets.iter().any(|target| target.has_withheld_series),
-        };
+        let has_withheld_series = self.targets.iter().any(|target| target.has_withheld_series);
         for request in self.flush_requests.extract_if(.., |it| is_over || it.deadline <= now) {
-            let _ = request.reply.send(reply.clone());
+            let flush = Flush::new(status.clone(), request.generation, last_loss);
+            let _ = request.reply.send(FlushReply { flush, has_withheld_series });
         }
         if self.flush_requests.is_empty() && !self.is_stopping {
             self.flush_started_at = None;
         }
+    }
+
+    /// Returns the latest [`TargetState::last_loss`] of all targets.
+    fn last_loss(&self) -> Option<u64> {
+        self.targets.iter().filter_map(|target| target.last_loss).max()
     }
 
     /// Queues the final snapshot for each target, and returns the deadline for delivering it.
@@ -316,7 +325,7 @@ impl Scheduler {
         deadline.0
     }
 
-    fn close(mut self) -> Flush {
+    fn close(mut self, final_generation: u64) -> Flush {
         // Process the attempts that have just ended. Otherwise a delivered payload could stay in a
         // spool file, and the next process would send it again.
         while let Ok(event) = self.events.try_recv() {
@@ -329,13 +338,13 @@ impl Scheduler {
         for removals in &self.shared.latest_snapshot.lock().removals {
             removals.tracker.log_unmatched();
         }
-        let has_loss = self.targets.iter().any(|target| target.has_lost_data);
+        let last_loss = self.last_loss();
         let close = |(index, target): (usize, TargetState)| {
             let (latest, removed) = self.shared.take_push_input(index);
             target.close(removed, || Gap::begin(&self.engine, latest.snapshot))
         };
         let targets: Vec<TargetStatus> = self.targets.into_iter().enumerate().map(close).collect();
         *self.shared.status.lock() = targets.clone();
-        Flush::new(targets, has_loss)
+        Flush::new(targets, final_generation, last_loss)
     }
 }

@@ -40,16 +40,34 @@ pub struct Flush {
     pub targets: Vec<TargetStatus>,
     /// Whether every target accepted everything, from the first push to the end of the flush.
     pub(crate) is_delivered: bool,
+    is_complete: bool,
 }
 
 impl Flush {
-    pub(crate) fn new(targets: Vec<TargetStatus>, has_loss: bool) -> Flush {
-        let is_delivered = !has_loss && targets.iter().all(|target| target.waiting == 0);
-        Flush { targets, is_delivered }
+    /// Returns the result of flushing the snapshot of `generation`. `last_loss` is the generation
+    /// of the latest snapshot that was due when a target lost data.
+    pub(crate) fn new(
+        targets: Vec<TargetStatus>,
+        generation: u64,
+        last_loss: Option<u64>,
+    ) -> Flush {
+        let is_drained = is_drained(&targets);
+        Flush {
+            targets,
+            is_delivered: is_drained && last_loss.is_none(),
+            is_complete: is_drained && last_loss.is_none_or(|loss| loss < generation),
+        }
     }
 
-    /// Returns `true` if no payloads were left in any target's queue.
+    /// Returns `true` if every target accepted the flush's snapshot, and the payloads that were
+    /// queued before it. A payload that is still queued or was dropped makes this `false`, and so
+    /// does a rejected point. Losses before the flush count only in [`TargetStatus`].
     pub fn is_complete(&self) -> bool {
-        self.targets.iter().all(|target| target.waiting == 0)
+        self.is_complete
     }
+}
+
+/// Returns whether no payloads are left in any target's queue.
+pub(crate) fn is_drained(targets: &[TargetStatus]) -> bool {
+    targets.iter().all(|target| target.waiting == 0)
 }

@@ -74,8 +74,10 @@ pub(super) struct TargetState {
     flush_refusals: u8,
     /// The number of payloads made from the last prepared snapshot.
     prepared_payload_count: usize,
-    /// Whether a payload or a point was ever dropped or rejected.
-    pub(super) has_lost_data: bool,
+    /// The generation of the latest snapshot that was due to be pushed, even if it is deferred.
+    due_generation: u64,
+    /// The value of `due_generation` when a payload or a point was last dropped or rejected.
+    pub(super) last_loss: Option<u64>,
     /// The last snapshot that was passed to [`Protocol::prepare`], until the spool is empty.
     last_prepared: Option<Arc<Snapshot>>,
     /// Whether a fallback to another format has been logged.
@@ -137,7 +139,8 @@ impl TargetState {
             has_withheld_series: false,
             prepared_generation: start.generation,
             prepared_payload_count: 0,
-            has_lost_data: false,
+            due_generation: start.generation,
+            last_loss: None,
             last_prepared: None,
             has_logged_fallback: false,
             rejected_points: 0,
@@ -255,6 +258,7 @@ impl TargetState {
             return;
         }
         let snapshot = &due_snapshot.snapshot;
+        self.due_generation = snapshot.generation();
         self.max_removed = self.max_removed.max(snapshot.len()).max(removed.required_limit());
         self.removed_series.join(removed, self.max_removed);
         // Count the removed series that did not fit within `max_removed`.
@@ -323,7 +327,7 @@ impl TargetState {
         let encode = AssertUnwindSafe(|| encode(protocol, &mut payloads));
         if catch_unwind(encode).is_err() {
             self.record_loss();
-            self.has_lost_data = true;
+            self.last_loss = Some(self.due_generation);
             self.reporter.log_data_loss(PROTOCOL_PANICKED);
             return self.reporter.count_failure(FailureReason::Panic, PROTOCOL_PANICKED);
         }
@@ -386,7 +390,9 @@ impl TargetState {
     }
 
     fn count_drop(&mut self, reason: DropReason) {
-        self.has_lost_data |= reason != DropReason::Superseded;
+        if reason != DropReason::Superseded {
+            self.last_loss = Some(self.due_generation);
+        }
         self.reporter.count_dropped(reason, 1);
         self.reporter.log_data_loss(match reason {
             // No data is lost when a newer payload replaces an older one. A refusal was already

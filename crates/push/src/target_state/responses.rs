@@ -185,7 +185,7 @@ impl TargetState {
             metrics.rejected_points.add(rejected);
         }
         if rejected > 0 {
-            self.has_lost_data = true;
+            self.last_loss = Some(self.due_generation);
             self.reporter.log_rejection(format_args!("it rejected {rejected} points: {message}"));
         }
         self.last_rejection = Some(message);

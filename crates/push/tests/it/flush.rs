@@ -4,7 +4,7 @@ use crate::node::{Node, OK};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use tachometer::{Pusher, Target, TextEncoder};
 use test_support::loopback::{NEVER, free_address, hang, refusing_address};
-use test_support::push::fake::{FakeServer, send_text};
+use test_support::push::fake::{FakeServer, send_text, wait_until};
 
 /// Returns a target that only a flush pushes to, and that never retries by itself.
 fn idle_target(url: String) -> Target {
@@ -26,6 +26,32 @@ fn each_flush_delivers_the_updates_before_it() {
     }
     let last = pusher.stop();
     assert_eq!(pusher.flush(), last);
+}
+
+/// Starts a server that refuses the request with this number, and accepts all others.
+fn server_that_refuses(refused: usize) -> FakeServer {
+    FakeServer::with_handler("127.0.0.1:0", move |number, stream| {
+        send_text(stream, if number == refused { "HTTP/1.1 400 Bad Request\r\n\r\n" } else { OK });
+    })
+}
+
+#[test]
+fn only_the_flush_whose_payload_is_refused_is_incomplete() {
+    for refused in 0..3 {
+        let (node, server) = (Node::new(), server_that_refuses(refused));
+        let pusher = start(&node, idle_target(server.url()));
+        let results = [pusher.flush(), pusher.flush(), pusher.stop()].map(|it| it.is_complete());
+        assert_eq!(results, [0, 1, 2].map(|number| number != refused));
+    }
+}
+
+#[test]
+fn a_flush_is_incomplete_if_its_snapshot_was_refused_before_the_call() {
+    let (node, server) = (Node::new(), server_that_refuses(0));
+    let pusher = start(&node, crate::node::text_target(server.url()));
+    node.engine.stop();
+    wait_until("the refusal", || pusher.status()[0].dropped == 1);
+    assert!(!pusher.flush().is_complete() && !pusher.stop().is_complete());
 }
 
 #[test]

@@ -163,5 +163,7 @@ fn markers_that_are_lost_during_the_final_flush_are_resent() {
     let is_delivered = engine.shutdown(WAIT_TIMEOUT);
     let has_marker = Vec::from_iter(server.requests().iter().map(|r| r.body.contains(MARKER)));
     assert_eq!(has_marker, [false, false, true, true, false, true]);
-    assert!(!is_delivered && pusher.stop().is_complete());
+    let flush = pusher.stop();
+    assert!(!is_delivered && !flush.is_complete());
+    assert_eq!((flush.targets[0].waiting, flush.targets[0].dropped), (0, 1));
 }
