@@ -219,11 +219,13 @@ impl BucketIncreases<'_> {
             return 0.0;
         }
         let total = self.total as f64 * factor;
-        (self.rank_of(upper, factor).min(total) - self.rank_of(lower, factor).min(total)) / total
+        let rank_of = |value, is_inclusive| self.rank_of(value, is_inclusive, factor).min(total);
+        (rank_of(upper, true) - rank_of(lower, lower != 0.0)) / total
     }
 
-    /// Returns the number of observations below `value`, multiplied by `factor`.
-    fn rank_of(&self, value: f64, factor: f64) -> f64 {
+    /// Returns the number of observations below `value`, multiplied by `factor`. If `is_inclusive`,
+    /// that includes a bucket of only that value.
+    fn rank_of(&self, value: f64, is_inclusive: bool, factor: f64) -> f64 {
         let mut rank = 0.0;
         for block in self.blocks {
             for (index, count) in (block.first..).zip(block.counts) {
@@ -232,7 +234,7 @@ impl BucketIncreases<'_> {
                 }
                 let count = f64::from(count) * factor;
                 let [lower, upper] = (self.bounds)(index as usize);
-                if value <= lower {
+                if value <= lower && !(is_inclusive && value == upper) {
                     return rank;
                 }
                 if value < upper {

@@ -89,6 +89,9 @@ impl Distribution {
 
     /// Returns the fraction of observations between `lower` and `upper`, or NaN if there are no
     /// observations. NaN observations lie in no interval.
+    ///
+    /// An HDR bucket of a single value is included if that value is `upper`. It is left out if the
+    /// value is `lower`, unless that is zero, so that a fraction from zero covers all small values.
     pub fn fraction(&self, lower: f64, upper: f64) -> f64 {
         if self.count == 0.0 || lower.is_nan() || upper.is_nan() {
             return f64::NAN;
@@ -96,13 +99,17 @@ impl Distribution {
         if lower >= upper {
             return 0.0;
         }
-        (self.rank_of(upper) - self.rank_of(lower)) / self.count
+        (self.rank_of(upper, true) - self.rank_of(lower, lower != 0.0)) / self.count
     }
 
-    /// Returns the number of observations below `value`.
-    fn rank_of(&self, value: f64) -> f64 {
+    /// Returns the number of observations below `value`. If `is_inclusive`, that includes those
+    /// which are known to equal it.
+    fn rank_of(&self, value: f64, is_inclusive: bool) -> f64 {
         let mut rank: f64 = 0.0;
         for bucket in &self.buckets {
+            if is_inclusive && self.has_only(bucket, value) {
+                rank += bucket.count;
+            }
             if bucket.lower >= value {
                 break;
             }
@@ -112,6 +119,11 @@ impl Distribution {
             }
         }
         self.clamp_to_explicit_rank(value, rank).min(self.count)
+    }
+
+    /// Returns `true` if `bucket` is an HDR bucket whose observations all equal `value`.
+    pub(super) fn has_only(&self, bucket: &Bucket, value: f64) -> bool {
+        bucket.lower == value && bucket.upper == value && self.layout == Layout::Free
     }
 
     /// Returns the number of observations in `bucket` that are below `value`.

@@ -3,7 +3,7 @@
 use super::{Bucket, Distribution, Layout};
 
 impl Distribution {
-    /// Returns a histogram of the observations below `threshold` if `keeps_below` is set, and
+    /// Returns a histogram of the observations up to `threshold` if `keeps_below` is set, and
     /// otherwise of the observations above it.
     ///
     /// As in Prometheus 3.14, the sum is estimated from the buckets that remain. If no bucket loses
@@ -35,6 +35,9 @@ impl Distribution {
     /// Returns the fraction of a bucket's observations that remain after trimming, and an estimate
     /// of their mean value.
     fn trim_bucket(&self, bucket: &Bucket, threshold: f64, keeps_below: bool) -> (f64, f64) {
+        if !keeps_below && self.has_only(bucket, threshold) {
+            return (0.0, 0.0);
+        }
         let is_geometric = self.is_exponential(bucket);
         let is_zero_bucket = !is_geometric && matches!(self.layout, Layout::Exponential { .. });
         let (lower, upper) = if is_zero_bucket {

@@ -156,6 +156,14 @@ fn quantiles_are_interpolated_linearly() {
 }
 
 #[test]
+fn a_value_at_a_threshold_belongs_to_the_interval_that_ends_there() {
+    let values = distribution(&[(0.0, 0.0, 1.0), (5.0, 5.0, 2.0), (6.0, 6.0, 5.0)]);
+    let intervals = [(f64::NEG_INFINITY, 0.0), (0.0, 5.0), (5.0, 6.0), (6.0, f64::INFINITY)];
+    let counts = intervals.map(|(lower, upper)| 8.0 * values.fraction(lower, upper));
+    assert_eq!(counts, [1.0, 3.0, 5.0, 0.0]);
+}
+
+#[test]
 fn converting_a_snapshot_keeps_every_count() {
     let mut hdr = hdrhistogram::Histogram::<u64>::new_with_bounds(1, u64::MAX, 2).unwrap();
     for value in 1..=100_000u64 {
