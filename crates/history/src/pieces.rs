@@ -1,27 +1,18 @@
 //! Reads the [pieces](Piece) of an integer histogram, which make its counts at bounds exact.
 //!
-//! In a [`BucketDelta`], they follow the buckets, and count some of the same values. The log does not
-//! store the bounds of such a histogram, so a piece is numbered after the bucket that it is part of.
-//! If the bounds have changed since a row was written, its pieces are ignored or stay in that bucket,
-//! and the row is as accurate as its buckets.
+//! In a [`BucketDelta`](tachometer_engine::columns::BucketDelta), they follow the buckets, and count
+//! some of the same values. The log does not store the bounds of such a histogram, so a piece is
+//! numbered after the bucket that it is part of. If the bounds have changed since a row was written,
+//! its pieces are ignored or stay in that bucket, and the row is as accurate as its buckets.
 
 use tachometer_engine::Definition;
-use tachometer_engine::columns::{
-    BucketDelta, Piece, Split, bucket_count_of, recorded_bounds, shape_of,
-};
+use tachometer_engine::columns::{Piece, Split, bucket_count_of, recorded_bounds, shape_of};
 use tachometer_engine::limits::MAX_BUCKETS;
 
 /// The number of indices that the buckets and the pieces of the integer histogram `definition` can
 /// have. One that records both integers and durations has two lists of bounds.
 pub(crate) fn index_count(definition: &Definition) -> usize {
     2 * (bucket_count_of(definition.precision) + MAX_BUCKETS)
-}
-
-/// Returns the buckets of a delta of the integer histogram `definition`, without its pieces.
-pub(crate) fn buckets_of<'a>(delta: &'a BucketDelta, definition: &Definition) -> &'a [(u32, u64)] {
-    let end = bucket_count_of(definition.precision) as u32;
-    let pieces = delta.buckets.iter().rev().take_while(|bucket| bucket.0 >= end).count();
-    &delta.buckets[..delta.buckets.len() - pieces]
 }
 
 /// Turns the entries of an integer histogram into pieces.

@@ -16,6 +16,7 @@ mod entries;
 mod first_readings;
 mod merged;
 mod narrow;
+mod parts;
 mod query_series;
 pub(crate) mod recorded;
 pub(crate) mod rule_inputs;

@@ -6,9 +6,10 @@ use super::first_readings::{FirstReadings, Reading};
 use super::merged::Mergeable;
 use super::scrapes::{Scrapes, times_of};
 use super::window_cache::WindowCache;
+use crate::float_histogram::cumulative_delta;
 use crate::reading::{ContinuousRange, SeriesData};
 use crate::store::series::Series as StoredSeries;
-use crate::total::HistogramTotal;
+use crate::total::{HistogramTotal, Sum};
 use std::sync::{Arc, OnceLock};
 use tachometer_engine::columns::BucketDelta;
 use tachometer_query::current::{charge, counts_from_zero};
@@ -207,7 +208,7 @@ impl Mergeable for QuerySeries {
         let mut first_dropped_ms = None;
         let definition = &self.data.key.definition;
         let convert = |total: &HistogramTotal| {
-            distribution(total.populated(), total.cumulative_sum(definition), definition)
+            distribution(&total.to_delta().buckets, total.cumulative_sum(definition), definition)
         };
         self.for_each_cumulative(from_ms, to_ms, HistogramTotal::add, |time, total| {
             if is_within_limit {
@@ -269,7 +270,9 @@ impl Series for QuerySeries {
             }
         };
         if let Some(latest) = self.data.latest_at(row_ms) {
-            return Some((time_ms, Arc::new(Distribution::of_snapshot(latest))));
+            let (definition, whole) = (&self.data.key.definition, cumulative_delta(latest));
+            let sum = Sum::decode(whole.sum, definition);
+            return Some((time_ms, Arc::new(distribution(&whole.buckets, sum, definition))));
         }
         let mut all = Vec::with_capacity(1);
         self.histograms(time_ms, time_ms, &mut all);

@@ -243,9 +243,7 @@ impl SelectedSeries {
                 let is_in_last_row = window.find_ranges_to_end(series);
                 has_data |= is_in_last_row;
                 if is_in_last_row && sliding.advance(&store, series, &rows, &window) {
-                    sliding.read(series, |counts| {
-                        each(entry.index, HistogramIncrease::Counts(counts))
-                    });
+                    sliding.read(|counts| each(entry.index, HistogramIncrease::Counts(counts)));
                 } else {
                     sliding.clear();
                     let Some(data) = SeriesData::read(&store, series, &rows) else { continue };

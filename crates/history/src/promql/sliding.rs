@@ -1,17 +1,18 @@
 //! The increase of an HDR histogram in a window that moves forward.
 //!
-//! A bound selection keeps the bucket counts between evaluations, in blocks that the query reads
-//! in place. The rows at the window's [edges](super::edges) are read in place too.
+//! A bound selection keeps the counts of the buckets' [parts](super::parts) between evaluations, in
+//! blocks that the query reads in place. The rows at the window's [edges](super::edges) are read in
+//! place too.
 
-use super::distribution::exported_bounds;
 use super::edges::{Edge, Edges};
+use super::parts::PartLayout;
 use super::window_reader::WindowReader;
 use crate::column::ALLOCATION_OVERHEAD;
-use crate::pieces::buckets_of;
 use crate::reading::{Rows, SeriesData};
 use crate::store::Store;
 use crate::store::series::Series;
 use std::ops::Range;
+use std::sync::Arc;
 use tachometer_engine::Kind;
 use tachometer_engine::columns::{BucketDelta, prefetch};
 use tachometer_query::bound::{BucketBlock, BucketIncreases};
@@ -38,6 +39,8 @@ pub(super) struct SlidingWindow {
     initial: u64,
     /// The increase from the first sample to the last.
     buckets: Buckets,
+    /// The layout that numbers `buckets`. `None` before the first read.
+    layout: Option<Arc<PartLayout>>,
     edges: Edges,
     /// The value of `rows.end` when the counts last exceeded the capacity of [`Buckets`]. The
     /// counts are not computed again until the window starts at or after that row.
@@ -99,20 +102,21 @@ impl SlidingWindow {
         self.starts_at_zero &= zero_ms.is_some();
         let start = rows.start + u64::from(!self.starts_at_zero);
 
-        let SlidingWindow { buckets, edges, initial, .. } = self;
+        let SlidingWindow { buckets, layout, edges, initial, .. } = self;
+        let definition = &series.key.definition;
+        let layout = layout.as_deref().filter(|layout| layout.is_of(definition))?;
         let tier = &store.tiers()[0];
         let column = |rows| {
             let block_rows = tier.first_block_rows(rows)?;
             let view = series.view(block_rows.block, tier)?;
             Some((block_rows, view))
         };
-        let definition = &series.key.definition;
         let mut is_valid = true;
         let apply = |edge: Edge, delta: &BucketDelta| match edge {
-            Edge::Entering => is_valid &= buckets.add(buckets_of(delta, definition)).is_some(),
+            Edge::Entering => is_valid &= buckets.apply(layout, delta, Buckets::add),
             Edge::Leaving => {
                 let total_before = buckets.total;
-                is_valid &= buckets.subtract(buckets_of(delta, definition)).is_some();
+                is_valid &= buckets.apply(layout, delta, Buckets::subtract);
                 // These observations now belong to the count at the first sample.
                 *initial = initial.wrapping_add(u64::from(total_before - buckets.total));
             }
@@ -132,11 +136,12 @@ impl SlidingWindow {
         self.initial = if self.starts_at_zero { 0 } else { first_count };
         (self.buckets, self.edges) = Default::default();
         let increase = data.histogram_increase(self.first_ms(), self.last_row_ms);
-        let added = self.buckets.add(buckets_of(&increase.to_delta(), &series.key.definition));
-        if added.is_none() {
+        let layout = self.layout.insert(PartLayout::of(&series.key.definition));
+        let is_added = self.buckets.apply(layout, &increase.to_delta(), Buckets::add);
+        if !is_added {
             self.overflow_end = self.rows.end;
         }
-        added
+        is_added.then_some(())
     }
 
     /// The time of the first sample, which may be the synthetic zero.
@@ -148,10 +153,12 @@ impl SlidingWindow {
     }
 
     /// Calls `read` with the increase, unless the window has fewer than two samples.
-    pub(super) fn read(&self, series: &Series, read: impl FnOnce(BucketIncreases<'_>)) {
+    pub(super) fn read(&self, read: impl FnOnce(BucketIncreases<'_>)) {
         let samples = self.rows.end - self.rows.start + u64::from(self.starts_at_zero);
         let Buckets { blocks, total } = &self.buckets;
-        if samples >= 2 {
+        if samples >= 2
+            && let Some(layout) = &self.layout
+        {
             read(BucketIncreases {
                 first_ms: self.first_ms(),
                 last_ms: self.last_row_ms,
@@ -159,7 +166,7 @@ impl SlidingWindow {
                 initial: self.initial,
                 total: u64::from(*total),
                 blocks,
-                bounds: &|index| exported_bounds(&series.key.definition, index),
+                bounds: &|number| layout.exported_bounds(layout.part(number as u32)),
             });
         }
     }
@@ -195,36 +202,45 @@ struct Buckets {
 }
 
 impl Buckets {
-    /// Adds `delta`. Returns `None` if the blocks would become too many, or the total too large.
-    fn add(&mut self, delta: &[(u32, u64)]) -> Option<()> {
-        let mut position = 0;
-        for &(index, count) in delta {
-            let count = u32::try_from(count).ok()?;
-            self.total = self.total.checked_add(count)?;
-            if self.seek(&mut position, index).is_none() {
-                if self.blocks.len() == MAX_BLOCKS {
-                    return None;
-                }
-                if self.blocks.len() == self.blocks.capacity() {
-                    self.blocks.reserve_exact(1 + self.blocks.len() / 4);
-                }
-                let first = index - index % BucketBlock::LEN;
-                self.blocks.insert(position, BucketBlock { first, ..BucketBlock::default() });
+    /// Calls `change`, which is [`Buckets::add`] or [`Buckets::subtract`], for each part of `delta`.
+    /// Returns `false` if that fails, in which case the counts are invalid.
+    fn apply(
+        &mut self,
+        layout: &PartLayout,
+        delta: &BucketDelta,
+        change: impl Fn(&mut Buckets, &mut usize, u32, u32) -> Option<()>,
+    ) -> bool {
+        let (mut position, mut is_valid) = (0, true);
+        layout.for_each(&delta.buckets, |part, count| {
+            let change = |count| change(self, &mut position, part.number(), count);
+            is_valid = is_valid && u32::try_from(count).ok().and_then(change).is_some();
+        });
+        is_valid
+    }
+
+    /// Adds to the count at `index`. Returns `None` if the blocks would become too many, or the total
+    /// too large.
+    fn add(&mut self, position: &mut usize, index: u32, count: u32) -> Option<()> {
+        self.total = self.total.checked_add(count)?;
+        if self.seek(position, index).is_none() {
+            if self.blocks.len() == MAX_BLOCKS {
+                return None;
             }
-            *self.seek(&mut position, index)? += count;
+            if self.blocks.len() == self.blocks.capacity() {
+                self.blocks.reserve_exact(1 + self.blocks.len() / 4);
+            }
+            let first = index - index % BucketBlock::LEN;
+            self.blocks.insert(*position, BucketBlock { first, ..BucketBlock::default() });
         }
+        *self.seek(position, index)? += count;
         Some(())
     }
 
-    /// Subtracts `delta`. Returns `None` if a count would become negative.
-    fn subtract(&mut self, delta: &[(u32, u64)]) -> Option<()> {
-        let mut position = 0;
-        for &(index, count) in delta {
-            let count = u32::try_from(count).ok()?;
-            let bucket = self.seek(&mut position, index)?;
-            *bucket = bucket.checked_sub(count)?;
-            self.total -= count;
-        }
+    /// Subtracts from the count at `index`. Returns `None` if it would become negative.
+    fn subtract(&mut self, position: &mut usize, index: u32, count: u32) -> Option<()> {
+        let bucket = self.seek(position, index)?;
+        *bucket = bucket.checked_sub(count)?;
+        self.total -= count;
         Some(())
     }
 

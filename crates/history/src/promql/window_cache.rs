@@ -76,12 +76,11 @@ impl WindowCache {
         // Filter out the empty buckets. The loop avoids an `if`, which would often be mispredicted.
         let (mut populated, mut len) = (vec![(0, 0); increase.buckets.len()], 0);
         for &(bucket_index, count) in &increase.buckets {
-            populated[len] = (bucket_index as usize, count);
+            populated[len] = (bucket_index, count);
             len += usize::from(count > 0);
         }
-        let buckets = populated[..len].iter().copied();
         let sum = data.sum_increase(increase.sum, after, to);
-        let distribution = distribution(buckets, sum, &data.key.definition);
+        let distribution = distribution(&populated[..len], sum, &data.key.definition);
         let window = CachedWindow { tier, rows, edges, increase, to };
         self.cache.lock().insert(key, window, self.max_bytes);
         distribution

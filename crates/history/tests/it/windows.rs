@@ -9,3 +9,4 @@ mod model;
 mod queried;
 mod sliding;
 mod starts;
+mod thresholds;

@@ -227,7 +227,15 @@ impl BucketIncreases<'_> {
     /// that includes a bucket of only that value.
     fn rank_of(&self, value: f64, is_inclusive: bool, factor: f64) -> f64 {
         let mut rank = 0.0;
-        for block in self.blocks {
+        for (position, block) in self.blocks.iter().enumerate() {
+            // A block that ends below `value` needs no bounds. Its counts are still added one by one,
+            // to get the same rounding.
+            let next = self.blocks.get(position + 1);
+            if next.is_some_and(|next| (self.bounds)(next.first as usize)[0] < value) {
+                rank =
+                    block.counts.iter().fold(rank, |sum, count| sum + f64::from(*count) * factor);
+                continue;
+            }
             for (index, count) in (block.first..).zip(block.counts) {
                 if count == 0 {
                     continue;

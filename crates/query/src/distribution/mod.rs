@@ -3,6 +3,7 @@
 //! All values are `f64`, so that histograms can be added, subtracted and scaled. The [`Layout`] of
 //! the buckets can be that of an HDR histogram, exponential, or a list of explicit bounds.
 
+mod cuts;
 mod layout;
 mod quantile;
 mod sum;
@@ -17,7 +18,6 @@ pub use views::explicit_distribution;
 use std::fmt;
 use std::sync::Arc;
 use tachometer_engine::HistogramSnapshot;
-use tachometer_engine::columns::HistogramExt as _;
 
 /// A histogram bucket. The layout determines whether a value exactly on a bound belongs to this
 /// bucket or to its neighbor.
@@ -164,13 +164,7 @@ impl Distribution {
     /// become seconds). A histogram with explicit bounds also has HDR buckets. The result uses the
     /// HDR buckets if they cover all values, and otherwise the explicit buckets.
     pub fn of_snapshot(histogram: &HistogramSnapshot) -> Self {
-        let divisor = histogram.unit().divisor() as f64;
-        let scaled = |(low, high, count)| Bucket {
-            lower: low as f64 / divisor,
-            upper: high as f64 / divisor,
-            count: count as f64,
-        };
-        let buckets = histogram.hdr_only().buckets().map(scaled).collect();
+        let buckets = cuts::hdr_buckets(histogram);
         let Some(explicit) = histogram.explicit() else {
             return Distribution::new(histogram.count() as f64, histogram.sum_exported(), buckets);
         };
