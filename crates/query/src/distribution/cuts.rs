@@ -2,9 +2,12 @@
 //!
 //! A function that interpolates within a bucket is exact at a bound once no bucket spans it.
 
-use super::Bucket;
+use super::{Bucket, Distribution, Layout};
 use tachometer_engine::HistogramSnapshot;
 use tachometer_engine::columns::HistogramExt as _;
+
+/// The share of a distribution's count by which rounding can make its two views disagree.
+const ROUNDING_ERROR: f64 = 1e-12;
 
 /// A bound with an exact count.
 struct Cut {
@@ -13,6 +16,41 @@ struct Cut {
     next: f64,
     /// The number of observations up to the bound.
     rank: f64,
+}
+
+impl Distribution {
+    /// Returns the hidden explicit [view](super::views) and its bounds, if the HDR view is exposed.
+    fn hidden_explicit(&self) -> Option<(&Distribution, &[f64])> {
+        let hidden = self.hidden_view.as_deref()?;
+        let Layout::Custom(bounds) = &hidden.layout else { return None };
+        Some((hidden, bounds))
+    }
+
+    /// Returns `true` if [`Distribution::cut_at_bounds`] would cut `bucket`.
+    pub(super) fn has_bound_inside(&self, bucket: &Bucket) -> bool {
+        let Some((_, bounds)) = self.hidden_explicit() else { return false };
+        let next = bounds.get(bounds.partition_point(|bound| *bound < bucket.lower));
+        next.is_some_and(|bound| *bound < bucket.upper)
+    }
+
+    /// Returns the exposed view alone. If that is the HDR view, its buckets are cut at the bounds of
+    /// the explicit view.
+    pub(super) fn cut_at_bounds(&self) -> Distribution {
+        let buckets = match self.hidden_explicit() {
+            Some((explicit, bounds)) => {
+                let (mut buckets, mut rank) = (explicit.buckets.iter().peekable(), 0.0);
+                let cuts = bounds.iter().map(|&bound| {
+                    while let Some(bucket) = buckets.next_if(|bucket| bucket.upper <= bound) {
+                        rank += bucket.count;
+                    }
+                    Cut { bound, next: bound.next_up(), rank }
+                });
+                cut_buckets(self.buckets.iter().copied(), cuts, self.count.abs() * ROUNDING_ERROR)
+            }
+            None => self.buckets.clone(),
+        };
+        Distribution { buckets, layout: self.layout.clone(), hidden_view: None, ..*self }
+    }
 }
 
 /// Divides `buckets` at the ascending `cuts`. A part whose count is at most `negligible` is taken

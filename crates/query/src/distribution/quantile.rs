@@ -49,6 +49,9 @@ impl Distribution {
             (self.buckets.iter().rev().find(&mut reaches_target), self.buckets.first())
         };
         let Some(bucket) = target_bucket.or(end).copied() else { return f64::NAN };
+        if self.has_bound_inside(&bucket) {
+            return self.cut_at_bounds().quantile_with(q, is_linear);
+        }
         let Some(bucket) = self.interpolation_range(bucket) else {
             return if bucket.upper.is_infinite() { bucket.lower } else { bucket.upper };
         };

@@ -9,7 +9,7 @@ impl Distribution {
     /// As in Prometheus 3.14, the sum is estimated from the buckets that remain. If no bucket loses
     /// anything, the exact count and sum are kept.
     pub(crate) fn trimmed(&self, threshold: f64, keeps_below: bool) -> Distribution {
-        let mut trimmed = self.clone();
+        let mut trimmed = self.cut_at_bounds();
         trimmed.compact();
         let mut count = 0.0;
         let mut sum = 0.0;
@@ -25,10 +25,8 @@ impl Distribution {
             count += bucket.count;
             sum += bucket.count * value;
         }
-        if has_changed {
-            trimmed = Distribution { count, sum, hidden_view: None, ..trimmed };
-            trimmed.compact();
-        }
+        trimmed = if has_changed { Distribution { count, sum, ..trimmed } } else { self.clone() };
+        trimmed.compact();
         trimmed
     }
 

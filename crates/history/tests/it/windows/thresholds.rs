@@ -4,7 +4,9 @@
 use std::collections::HashMap;
 use std::time::Duration;
 use tachometer::query::{Answer, Distribution, Query, Settings};
-use tachometer::{Buckets, Histogram, History, ManualClock, Registry, Timing, Unit};
+use tachometer::{
+    Buckets, FloatHistogram, Histogram, History, ManualClock, Registry, Timing, Unit,
+};
 use tachometer_query::bound::{Bindings, Inputs};
 use test_support::manual_engine_with_clock;
 use test_support::random::Random;
@@ -141,4 +143,21 @@ fn queries_are_exact_at_the_bounds_of_integers() {
             x.at([key]).record(value);
         });
     }
+}
+
+#[test]
+fn queries_are_exact_at_chosen_bounds() {
+    const BOUNDS: &[f64] = &[0.0, 1e-7, 0.1, 0.1001, 0.1002, 0.5, 1.0, 5.0, 30.0];
+    let [floats, durations] = [(); 2].map(|()| Registry::new());
+    let x = floats.metric("x", "X.").buckets(Buckets::Fixed(BOUNDS)).keys(["key"]);
+    let x = x.family_of::<FloatHistogram, [String; 1]>().unwrap();
+    compare(&floats, BOUNDS, Unit::Billionths, |key, value| {
+        x.at([key]).record(value as f64 / 1e9);
+    });
+
+    let x = durations.metric("x", "X.").buckets(Buckets::computed(&BOUNDS[1..])).keys(["key"]);
+    let x = x.family_of::<Timing, [String; 1]>().unwrap();
+    compare(&durations, &BOUNDS[1..], Unit::Nanoseconds, |key, value| {
+        x.at([key]).record(Duration::from_nanos(value));
+    });
 }
