@@ -113,8 +113,9 @@ fn series_are_shown_in_rows() {
     let (code, out, err) = run(tacho(&["nothing", "--url", &url, "--at", &now]));
     assert_eq!((code, &*err), (0, "note: no series named nothing exists in this time range\n"));
     assert!(out.contains("no series match at 2023-11-14T22:18:20"), "{out}");
+    // 1 ms is a bound, so quantiles lie between it and the start of its bucket, 999,424 ns.
     let out = run_query("histogram_quantile(0.5, rate(wait_seconds[1m]))", &now);
-    assert!(out.contains("0.00100"), "{out}");
+    assert!(out.contains("0.000999712"), "{out}");
     assert!(run_query("wait_seconds", &now).contains("count 300, sum 0.3, p50 0.00"), "{out}");
     // Unix seconds and RFC 3339 give the same result.
     assert_eq!(
@@ -132,7 +133,7 @@ fn default_time_is_the_end_of_the_data() {
     let p99 = "histogram_quantile(0.99, rate(wait_seconds[30s]))";
     let (code, out, err) = run_query(&[p99]);
     assert_eq!((code, &*err), (0, ""), "{out}");
-    assert!(out.contains("0.00100"), "{out}");
+    assert!(out.contains("0.000999994"), "{out}");
     let (_, out, err) = run_query(&["commits_total", "--range", "1m"]);
     assert!(err.is_empty() && out.contains(" 600 ") && out.contains(" 61 "), "{out}{err}");
     // An empty result names the time at which the data ends.
