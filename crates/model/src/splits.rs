@@ -3,8 +3,8 @@
 use crate::definition::{DefinitionExt as _, recorded_bounds};
 use crate::durations::{DurationScale, with_durations};
 use crate::{Definition, Unit};
-use std::collections::BTreeMap;
 use tachometer_kernel::histogram::Splits;
+use tachometer_support::map::{Map, new_map};
 use tachometer_support::sync::ForkLock;
 
 /// Returns the splits of each slot of one series of the histogram `definition`. They are
@@ -14,7 +14,7 @@ pub fn splits_of(definition: &Definition) -> &'static [Splits] {
     type List = (usize, usize);
     /// The bounds, those for durations, the divisor and the significant figures.
     type Key = (List, Option<List>, u64, u8);
-    static ALL: ForkLock<BTreeMap<Key, &'static [Splits]>> = ForkLock::new(BTreeMap::new());
+    static ALL: ForkLock<Map<Key, &'static [Splits]>> = ForkLock::new(new_map());
 
     let list = |of: &Definition| (of.bounds().as_ptr().addr(), of.bounds().len());
     let durations = DurationScale::of(definition).is_paired().then(|| with_durations(definition));

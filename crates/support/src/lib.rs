@@ -8,6 +8,7 @@ pub mod defaults;
 pub mod fnv;
 pub mod input;
 pub mod late;
+pub mod map;
 pub mod own_requests;
 pub mod sync;
 pub mod uninherited;

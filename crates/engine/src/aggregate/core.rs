@@ -27,7 +27,6 @@ use crate::time::engine_clock::{Clock, EngineClock, ManualClock, Moment};
 #[cfg(feature = "sums")]
 use crate::worst::{ActiveAlerts, Worst};
 use crate::{Error, Gauge, Snapshot};
-use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -37,6 +36,7 @@ use tachometer_kernel::time::Instant;
 use tachometer_kernel::{HAS_THREADS, locks, refs};
 use tachometer_model::layout::Labels;
 use tachometer_model::snapshot::SnapshotExt as _;
+use tachometer_support::map::{Map, new_map};
 use tachometer_support::sync::{Mutex, MutexGuard};
 use tachometer_support::worker::Mailbox;
 
@@ -88,7 +88,7 @@ struct State {
     /// The process's CPU time that has already been added to the self-monitoring metrics.
     recorded_cpu_time: [Duration; WORK_KINDS],
     /// The gauge of each thread that made the last cut time out, by thread name.
-    stragglers: BTreeMap<String, Gauge>,
+    stragglers: Map<String, Gauge>,
     losses: Losses,
 }
 
@@ -175,7 +175,7 @@ impl Core {
                 jumps,
                 jump_logged_at: None,
                 recorded_cpu_time,
-                stragglers: BTreeMap::new(),
+                stragglers: new_map(),
                 losses: Losses::new(&conditions),
             }),
             conditions,

@@ -17,7 +17,6 @@ use crate::{
     Buckets, Counter, EnumFamily, Error, FamilyOf, Gauge, Histogram, Kind, LabelEnum as _,
     MetricBuilder, Snapshot, Straggler, Unit,
 };
-use std::collections::BTreeMap;
 use std::time::Duration;
 use tachometer_kernel::Statistic::{
     DroppedExemplars, LostRecords, OverflowRecords, OverflowSeries,
@@ -25,6 +24,7 @@ use tachometer_kernel::Statistic::{
 use tachometer_kernel::cut::Cut;
 use tachometer_kernel::sync::barrier;
 use tachometer_kernel::{Statistic, Usage};
+use tachometer_support::map::Map;
 
 /// A metric whose presence shows that self-monitoring is enabled.
 const SNAPSHOTS_METRIC: &str = "tachometer_generations_total";
@@ -197,7 +197,7 @@ impl SelfMetrics {
         &self,
         snapshot: &Snapshot,
         waited: Duration,
-        gauges: &mut BTreeMap<String, Gauge>,
+        gauges: &mut Map<String, Gauge>,
     ) {
         let last_gauges = std::mem::take(gauges);
         for gauge in last_gauges.values() {

@@ -3,15 +3,15 @@
 //! `rate(store_reads_total[1m])` becomes `rate(s_reads_total[1m])`.
 
 use super::scan::{is_of_name, quoted};
-use std::collections::BTreeMap;
 use tachometer_kernel::sync::fork_lock::ForkLock;
+use tachometer_support::map::{Map, new_map};
 
 /// Suffixes that the text format adds to a histogram's name.
 const HISTOGRAM_SUFFIXES: [&str; 3] = ["_bucket", "_count", "_sum"];
 
 /// The templates that were rewritten. An alert holds its templates as `&'static str`, so each distinct
 /// one is kept for the life of the process.
-static TEMPLATES: ForkLock<BTreeMap<&'static str, &'static str>> = ForkLock::new(BTreeMap::new());
+static TEMPLATES: ForkLock<Map<&'static str, &'static str>> = ForkLock::new(new_map());
 
 /// Replaces the prefix `from` with `to`. `names` are the names of the series to rename, without a
 /// prefix.

@@ -12,7 +12,6 @@ use crate::registry::RegistryInner;
 use crate::registry::companions::Companion;
 use crate::registry::settings::matches_pattern;
 use crate::{HistogramSnapshot, Registry};
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_kernel::cut::Cutter;
@@ -20,6 +19,7 @@ use tachometer_model::definition::is_histogram;
 use tachometer_model::layout::{Identity, Labels, SeriesLayout, ValueSource};
 use tachometer_model::snapshot::Columns;
 use tachometer_model::snapshot::histogram::HistogramExt as _;
+use tachometer_support::map::{Map, new_map};
 
 /// The peak settings of an engine, and the windows of its histograms.
 #[derive(Debug, Default)]
@@ -37,7 +37,7 @@ pub(crate) struct HistogramPeaks {
     /// and warns about each pattern that matches no histogram.
     has_checked_patterns: bool,
     /// Keyed by the histogram's name. Each list is sorted by labels, like the layout.
-    peaks: BTreeMap<String, Vec<(Labels, SeriesPeak)>>,
+    peaks: Map<String, Vec<(Labels, SeriesPeak)>>,
 }
 
 /// The recent values of one histogram series.
@@ -274,6 +274,6 @@ impl HistogramPeaks {
     /// Frees the windows, and ends any conflict.
     pub(crate) fn stop(&mut self) {
         self.conflict = None;
-        self.peaks = BTreeMap::new();
+        self.peaks = new_map();
     }
 }

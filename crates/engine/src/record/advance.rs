@@ -22,13 +22,13 @@ use crate::logging::warn_once;
 use crate::registry::pruning::Pruning;
 use crate::registry::{Registration, SlotGuard};
 use crate::time::timer_clock::TimerInstant;
-use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tachometer_kernel::locks::forks;
 use tachometer_kernel::sync::fork_lock::ForkLock;
 use tachometer_kernel::sync::reentrancy::{Busy, BusyMutexGuard};
+use tachometer_support::map::{Map, new_map};
 
 /// Without this lock, two threads could both add the same difference to a counter.
 static SOURCES: ForkLock<Sources> = ForkLock::new(Sources::new());
@@ -45,7 +45,7 @@ const MAX_WITNESSES: usize = 1_024;
 
 #[derive(Debug)]
 struct Sources {
-    by_slot: BTreeMap<u32, Source>,
+    by_slot: Map<u32, Source>,
     pruning: Pruning<0>,
 }
 
@@ -169,13 +169,17 @@ fn warn_of_overflow(guard: &SlotGuard) {
 
 impl Sources {
     const fn new() -> Sources {
-        Sources { by_slot: BTreeMap::new(), pruning: Pruning::new() }
+        Sources { by_slot: new_map(), pruning: Pruning::new() }
     }
 
     /// Returns the source of the counter in `slot`, and creates it if necessary.
     #[cold]
     fn of(&mut self, slot: u32, guard: Option<&SlotGuard>) -> &mut Source {
-        self.pruning.run_if_due(&mut self.by_slot, |all| all.retain(|_, it| it.is_current()));
+        self.pruning.run_if_due(self.by_slot.len(), || {
+            self.by_slot.retain(|_, it| it.is_current());
+            self.by_slot.shrink_to_fit();
+            self.by_slot.len()
+        });
         HAS_SOURCE.fetch_or(bit_of(slot), Ordering::Relaxed);
         let create = || {
             let owner = guard.and_then(|guard| guard.owner_of(slot as usize)).map(Arc::downgrade);

@@ -4,10 +4,10 @@
 //! [`IgnoredSetters`], and makes the handle's next use take the slow path, which logs the warning.
 
 use crate::logging::{Level, log_message};
-use std::collections::BTreeMap;
 use std::panic::Location;
 use std::sync::Mutex;
 use tachometer_kernel::sync::reentrancy::lock;
+use tachometer_support::map::{Map, new_map};
 
 /// A setter of a handle.
 #[derive(Clone, Copy, Debug)]
@@ -51,7 +51,7 @@ impl IgnoredSetters {
 
     /// Logs a warning, once for each call site and metric.
     pub(crate) fn warn(self, metric: &str) {
-        static LOGGED: Mutex<BTreeMap<(&Location<'_>, String), ()>> = Mutex::new(BTreeMap::new());
+        static LOGGED: Mutex<Map<(&Location<'_>, String), ()>> = Mutex::new(new_map());
         let Some(call) = self.last_call else { return };
         let is_new = lock(&LOGGED).insert((call, metric.to_owned()), ()).is_none();
         if is_new {

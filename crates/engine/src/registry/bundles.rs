@@ -8,12 +8,13 @@ use super::pruning::Pruning;
 use crate::declaration::Bundle;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use tachometer_support::map::Map;
 
 const MIN_PREFIXES_TO_PRUNE: usize = 64;
 
 #[derive(Debug, Default)]
 pub(super) struct Bundles {
-    by_prefix: BTreeMap<String, Declarations>,
+    by_prefix: Map<String, Declarations>,
     pruning: Pruning<MIN_PREFIXES_TO_PRUNE>,
     next_position: u64,
 }
@@ -66,11 +67,13 @@ impl Bundles {
 
     /// Forgets the prefixes that have no registered metric, if that is due.
     pub(super) fn prune_if_due(&mut self, is_registered: impl Fn(&str) -> bool) {
-        self.pruning.run_if_due(&mut self.by_prefix, |by_prefix| {
-            by_prefix.retain(|_, declared| {
+        self.pruning.run_if_due(self.by_prefix.len(), || {
+            self.by_prefix.retain(|_, declared| {
                 let mut series = declared.bundles.iter().flat_map(|bundle| bundle.series());
                 declared.is_permanent || series.any(|series| is_registered(series.full_name()))
             });
+            self.by_prefix.shrink_to_fit();
+            self.by_prefix.len()
         });
     }
 }

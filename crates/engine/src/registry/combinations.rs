@@ -2,12 +2,12 @@
 
 use super::Registry;
 use crate::declaration::{Bundle, Combine};
-use std::collections::BTreeMap;
 use std::sync::Arc;
+use tachometer_support::map::Map;
 use tachometer_support::sync::ForkLock;
 
 /// The declared combination of each gauge that has one, by name.
-pub(crate) type Combinations = BTreeMap<String, Combine>;
+pub(crate) type Combinations = Map<String, Combine>;
 
 /// A registry's combinations. Exports share them, because the last export can outlive the registry.
 #[derive(Clone, Debug, Default)]

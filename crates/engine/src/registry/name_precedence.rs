@@ -15,12 +15,13 @@ use super::{MetricFamily, Registry, Tables};
 use crate::external::is_process_metric;
 use crate::logging::{Level, log_message};
 use crate::{Definition, Error, Kind};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::sync::Arc;
 use tachometer_model::definition::DefinitionExt as _;
 use tachometer_model::durations::warn_about_fractional_bounds;
 use tachometer_model::layout::Labels;
+use tachometer_support::map::Map;
 
 /// Returns a view of `registry` whose metrics give way to the application's. Such a metric is left
 /// out, with one warning in the log, if the application uses its name before or afterwards, or if it
@@ -62,7 +63,7 @@ impl GivesWay {
 pub(super) struct GivingWay {
     /// The definitions by each name that they use. An entry counts only while its family has that
     /// very allocation, because another family may take the name of one that was unregistered.
-    metrics: BTreeMap<String, (Arc<Definition>, GivesWay)>,
+    metrics: Map<String, (Arc<Definition>, GivesWay)>,
     /// The names of the metrics that were left out.
     left_out: BTreeSet<String>,
 }

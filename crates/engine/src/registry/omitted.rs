@@ -6,10 +6,10 @@
 //! as a float histogram with the same bounds, whose rows add the cells to the HDR buckets.
 
 use super::Registration;
-use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use tachometer_kernel::retire;
 use tachometer_kernel::slots::SlotRange;
+use tachometer_support::map::Map;
 
 /// The cells of one series. They are freed with this value.
 #[derive(Debug)]
@@ -25,7 +25,7 @@ impl Drop for OmittedCells {
 ///
 /// An entry is valid while its registration exists, because that keeps the slot from being reused.
 #[derive(Debug, Default)]
-pub(crate) struct Omitted(BTreeMap<usize, (Weak<Registration>, Arc<OmittedCells>)>);
+pub(crate) struct Omitted(Map<usize, (Weak<Registration>, Arc<OmittedCells>)>);
 
 impl Omitted {
     pub(crate) fn get(&self, slot: usize) -> Option<&Arc<OmittedCells>> {

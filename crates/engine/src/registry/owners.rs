@@ -206,12 +206,14 @@ impl Owners {
         let Some(made_by) = owner.map(|owner| owner.identity().clone()) else { return };
         made_by.lineage().for_each(|identity| identity.has_registered.store(true, Relaxed));
         insert(&mut self.claims, item, Claim { made_by, made_at: next_id() });
-        self.pruning.run_if_due(&mut self.claims, |claims| {
+        let claims = &mut self.claims;
+        self.pruning.run_if_due(claims.len(), || {
             for (&(item, _), claim) in std::mem::take(claims).iter() {
                 if let Some(owner) = claim.owner() {
                     insert(claims, item, Claim { made_by: owner.clone(), made_at: claim.made_at });
                 }
             }
+            claims.len()
         });
     }
 

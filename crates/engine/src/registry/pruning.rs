@@ -1,7 +1,5 @@
 //! Decides when to search a map for dead entries.
 
-use std::collections::BTreeMap;
-
 /// Prunes a map of more than `MIN` entries whenever it has doubled, which takes constant time for
 /// each insertion on average.
 #[derive(Debug, Default)]
@@ -14,14 +12,10 @@ impl<const MIN: usize> Pruning<MIN> {
         Pruning { len_after_pruning: 0 }
     }
 
-    pub(crate) fn run_if_due<K, V>(
-        &mut self,
-        map: &mut BTreeMap<K, V>,
-        prune: impl FnOnce(&mut BTreeMap<K, V>),
-    ) {
-        if map.len() > MIN.max(2 * self.len_after_pruning) {
-            prune(map);
-            self.len_after_pruning = map.len();
+    /// `len` is the length of the map, and `prune` returns its new length.
+    pub(crate) fn run_if_due(&mut self, len: usize, prune: impl FnOnce() -> usize) {
+        if len > MIN.max(2 * self.len_after_pruning) {
+            self.len_after_pruning = prune();
         }
     }
 }

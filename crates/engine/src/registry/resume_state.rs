@@ -80,8 +80,9 @@ impl ResumeState {
         borrowed: &BorrowedSlots,
         last: Predecessor,
     ) {
-        self.pruning.run_if_due(&mut self.unregistered, |unregistered| {
-            unregistered.retain(|_, (series, _)| series.strong_count() > 0);
+        self.pruning.run_if_due(self.unregistered.len(), || {
+            self.unregistered.retain(|_, (series, _)| series.strong_count() > 0);
+            self.unregistered.len()
         });
         let series = Arc::downgrade(borrowed.series());
         self.unregistered.insert(unregistered_key(registration, borrowed), (series, last));

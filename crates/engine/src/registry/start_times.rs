@@ -6,13 +6,13 @@
 
 use super::side_table::Notes;
 use super::{Registration, Registry, RegistryInner, SlotGuard};
-use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tachometer_kernel::cut::Cutter;
 use tachometer_model::layout::{
     Baseline, Labels, Predecessor, SeriesLayout, Start, ValueSource, next_id,
 };
+use tachometer_support::map::Map;
 
 /// Returns whether `registry` has had a snapshot. If so, a new series starts at the last snapshot
 /// instead of with the first engine.
@@ -51,7 +51,7 @@ struct ExpectedTotal {
 }
 
 /// The identity and start of each series of one registration that has copied a total, by slot.
-pub(super) type CopiedStarts = BTreeMap<usize, Predecessor>;
+pub(super) type CopiedStarts = Map<usize, Predecessor>;
 
 /// The counters of a registry that copy a total.
 #[derive(Debug, Default)]

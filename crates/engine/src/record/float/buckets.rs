@@ -3,9 +3,9 @@
 
 use super::bounds::Bounds;
 use crate::{Definition, Unit};
-use std::collections::BTreeMap;
 use tachometer_kernel::sync::fork_lock::ForkLock;
 use tachometer_model::definition::{DefinitionExt as _, to_recorded_unit};
+use tachometer_support::map::{Map, new_map};
 
 /// Rounding may change a value by this fraction. HDR buckets are 0.8 % wide, so the total error of a
 /// quantile is at most 1 %.
@@ -67,8 +67,8 @@ impl ExactBuckets {
     /// bounds and unit, and never freed.
     pub(crate) fn of(definition: &Definition) -> &'static ExactBuckets {
         // Keyed by the address and the length of the bounds, which are `'static`, and by the scale.
-        static ALL: ForkLock<BTreeMap<(usize, usize, u64), &'static ExactBuckets>> =
-            ForkLock::new(BTreeMap::new());
+        static ALL: ForkLock<Map<(usize, usize, u64), &'static ExactBuckets>> =
+            ForkLock::new(new_map());
         let (bounds, unit) = (definition.bounds(), definition.unit);
         let key = (bounds.as_ptr().addr(), bounds.len(), unit.divisor());
         ALL.lock().entry(key).or_insert_with(|| Box::leak(Box::new(Self::new(bounds, unit))))

@@ -15,11 +15,11 @@ use super::{DynamicFamily, Member, MemberList, MemberState, Position, hash_of};
 use crate::logging::{Level, log_message};
 use crate::options::Encoding;
 use crate::registry::series::Series;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use tachometer_kernel::lease::Lease;
 use tachometer_kernel::table::Table;
+use tachometer_support::map::Map;
 
 /// The aliases of a family. Most families have none, and allocate nothing for them.
 #[derive(Debug, Default)]
@@ -28,12 +28,12 @@ pub(super) struct Aliases(Option<Box<AliasTables>>);
 #[derive(Debug, Default)]
 struct AliasTables {
     /// The aliases of each series that has any, by its slot.
-    by_slot: BTreeMap<usize, Vec<Arc<Member>>>,
+    by_slot: Map<usize, Vec<Arc<Member>>>,
     /// The number of aliases.
     count: usize,
     /// The position of each of the first `positions.len()` states, by its slot.
     /// [`MemberList::position_of`] adds the later states when it needs them.
-    positions: BTreeMap<usize, usize>,
+    positions: Map<usize, usize>,
     /// The types of labels that the family was registered with, apart from the first.
     other_types: Vec<&'static [Encoding]>,
 }
