@@ -121,7 +121,8 @@ impl Distribution {
                 break;
             }
         }
-        self.clamp_to_explicit_rank(value, rank).min(self.count)
+        // The explicit count at a bound includes the values that equal it.
+        if is_inclusive { self.clamp_to_explicit_rank(value, rank) } else { rank }.min(self.count)
     }
 
     /// Returns `true` if `bucket` is an HDR bucket whose observations all equal `value`.
