@@ -7,17 +7,8 @@ use tachometer_model::external::Baseline;
 use tachometer_model::snapshot::Columns;
 use tachometer_model::snapshot::histogram::HistogramExt as _;
 
-/// Returns the fraction by which a float sum can fall because it was rounded differently. `histogram`
-/// is the one that has the sum, if any.
-///
-/// Most sums never really fall, which leaves room for any number of roundings. A negative value does
-/// lower a sum. The HDR buckets omit it, but they also omit all of an imported histogram.
-pub(super) fn max_rounding_error(histogram: Option<&HistogramSnapshot>) -> f64 {
-    let can_fall = histogram.is_some_and(|it| {
-        !it.is_hdr_complete() && (it.counts().count() > 0 || it.sum_exported() < 0.0)
-    });
-    if can_fall { 1e-14 } else { 1e-9 }
-}
+/// A difference of two float sums is a rounding error if it is below this fraction of their size.
+const MAX_ROUNDING_ERROR: f64 = 1e-12;
 
 /// Whether values of the metric `first` can be added to those of `second`.
 pub(super) fn can_add(first: &Definition, second: &Definition) -> bool {
@@ -183,8 +174,7 @@ impl Amount {
     pub(super) fn drop_rounding_error(&mut self, total: &Amount, definition: &Definition) {
         if let (Amount::Histogram(increase), Amount::Histogram(total)) = (self, total)
             && let Some(explicit) = increase.explicit()
-            && let max_error = max_rounding_error(Some(total)) * total.sum_exported().abs()
-            && (-max_error..0.0).contains(&explicit.sum())
+            && (-MAX_ROUNDING_ERROR * total.sum_exported().abs()..0.0).contains(&explicit.sum())
         {
             let counts = explicit.cumulative().into();
             let count = explicit.count();

@@ -6,7 +6,7 @@
 //! A sum is first exported with the whole value of its parts, and has their baselines as its own.
 //! A part that joins it later adds only its increases.
 
-use super::amount::{Amount, combine, max_rounding_error, merge};
+use super::amount::{Amount, combine, merge};
 use super::bounds::SharedBounds;
 use super::gauges::{Gauges, Over};
 use super::members::is_quantile;
@@ -23,6 +23,10 @@ use tachometer_model::layout::{FamilyLayout, Labels, Layout, SeriesLayout, Serie
 use tachometer_model::snapshot::columns::HistogramRow;
 use tachometer_model::snapshot::histogram::HistogramExt as _;
 use tachometer_model::snapshot::{Columns, SnapshotExt as _};
+
+/// A float sum that cannot really fall, but does so by less than this fraction, has only been rounded
+/// differently.
+const MAX_ROUNDING_ERROR: f64 = 1e-9;
 
 /// The index of a value that does not exist.
 const NONE: usize = usize::MAX;
@@ -48,7 +52,7 @@ pub(super) struct Plan {
     /// For each summed histogram, the indices of its parts.
     histograms: Vec<Vec<usize>>,
     /// The last value of each sum of floats that accumulate, by metric.
-    float_sums: HashMap<String, HashMap<Labels, f64>>,
+    float_sums: HashMap<String, HashMap<Labels, LastSum>>,
     /// The baselines of the parts that joined a sum after its first export, by the index of the sum
     /// among the scalars and among the histograms.
     later_baselines: [HashMap<usize, Amount>; 2],
@@ -137,7 +141,7 @@ impl Plan {
                 if accumulates && !matches!(kind, Kind::Counter | Kind::Histogram) {
                     let last = previous.float_sums.remove(&definition.name).unwrap_or_default();
                     let sums = series.iter().map(|sum| {
-                        (sum.labels.clone(), last.get(&sum.labels).copied().unwrap_or(0.0))
+                        (sum.labels.clone(), last.get(&sum.labels).copied().unwrap_or_default())
                     });
                     plan.float_sums.insert(definition.name.clone(), sums.collect());
                 }
@@ -242,17 +246,13 @@ impl Plan {
                         row.histogram = Arc::new(rest);
                     }
                     if let (Some(last), Some(explicit)) = (last, row.histogram.explicit())
-                        && hides_rounding(
-                            last,
-                            explicit.sum(),
-                            Some(&row.histogram),
-                            later_baseline,
-                        )
+                        && let max_error = last.max_error(&row.histogram, parts.len())
+                        && last.hides_rounding(explicit.sum(), max_error, later_baseline)
                     {
                         let (counts, count) = (explicit.cumulative().into(), explicit.count());
                         let hdr = row.histogram.hdr_only();
                         row.histogram =
-                            Arc::new(hdr.with_explicit(definition, counts, count, *last));
+                            Arc::new(hdr.with_explicit(definition, counts, count, last.value));
                     }
                     columns.push(row);
                     continue;
@@ -274,9 +274,9 @@ impl Plan {
                     _ => *sum,
                 };
                 if let Some(last) = last
-                    && hides_rounding(last, f64::from_bits(*sum), None, later_baseline)
+                    && last.hides_rounding(f64::from_bits(*sum), MAX_ROUNDING_ERROR, later_baseline)
                 {
-                    *sum = last.to_bits();
+                    *sum = last.value.to_bits();
                 }
             }
         }
@@ -334,28 +334,45 @@ fn group_parts<'a>(
     sums.collect()
 }
 
-/// Returns `true` if `last` must be exported again, because `sum` is below it by a rounding error.
-/// Otherwise sets `last` to `sum`. `histogram` is the one that has the sum, if any.
-///
-/// The order of the additions changes when a series ends or resumes. A scraper would take the
-/// slightly lower result for a reset. The error also depends on the baseline that was `subtracted`.
-fn hides_rounding(
-    last: &mut f64,
-    sum: f64,
-    histogram: Option<&HistogramSnapshot>,
-    subtracted: Option<&Amount>,
-) -> bool {
-    let subtracted = match subtracted {
-        Some(Amount::Float(total)) => *total,
-        Some(Amount::Histogram(histogram)) => histogram.sum_exported(),
-        _ => 0.0,
-    };
-    let max_error = max_rounding_error(histogram) * (last.abs() + subtracted.abs());
-    let is_rounding = sum < *last && *last - sum < max_error;
-    if !is_rounding {
-        *last = sum;
+/// The last exported value of a sum of floats.
+#[derive(Clone, Copy, Debug, Default)]
+struct LastSum {
+    value: f64,
+    /// The most live parts that a sum of histograms has had.
+    most_parts: usize,
+}
+
+impl LastSum {
+    /// Returns the fraction by which rounding can lower the sum of `histogram`, which has `parts`.
+    fn max_error(&mut self, histogram: &HistogramSnapshot, parts: usize) -> f64 {
+        self.most_parts = self.most_parts.max(parts);
+        if histogram.is_hdr_complete() {
+            return MAX_ROUNDING_ERROR;
+        }
+        // The omitted values may be negative, so a fall may be real. Each part is rounded once, and
+        // the ended parts and the baselines add a few more roundings.
+        f64::EPSILON * (self.most_parts + 64) as f64
     }
-    is_rounding
+
+    /// Returns `true` if the last value must be exported again, because `sum` is below it by less
+    /// than the fraction `max_error`. Otherwise `sum` becomes the last value.
+    ///
+    /// The order of the additions changes when a series ends or resumes. A scraper would take the
+    /// slightly lower result for a reset. The error also depends on the baseline that was
+    /// `subtracted`.
+    fn hides_rounding(&mut self, sum: f64, max_error: f64, subtracted: Option<&Amount>) -> bool {
+        let subtracted = match subtracted {
+            Some(Amount::Float(total)) => *total,
+            Some(Amount::Histogram(histogram)) => histogram.sum_exported(),
+            _ => 0.0,
+        };
+        let max_error = max_error * (self.value.abs() + subtracted.abs());
+        let is_rounding = sum < self.value && self.value - sum < max_error;
+        if !is_rounding {
+            self.value = sum;
+        }
+        is_rounding
+    }
 }
 
 /// Adds up the histograms at the indices `parts`, plus the total of the `ended` series. `exported`

@@ -197,13 +197,35 @@ fn small_negative_values_lower_a_large_sum() {
     let responder = summing_responder(&engine);
     let [large, small] = ["a", "b"].map(|group| {
         let metric = registry.metric("raft_size", "Sizes.").label("group", group);
-        metric.float_histogram(&[1e12]).unwrap()
+        metric.float_histogram(&[0.5, 1.0]).unwrap()
     });
     large.record(5e12);
     for round in 0..10 {
         let sum = samples(&responder, "raft_size_sum ")[0]["raft_size_sum ".len()..].parse();
         assert_eq!(sum, Ok(5e12 - 3.0 * f64::from(round)));
         small.record(-3.0);
+    }
+}
+
+#[test]
+fn a_sum_of_many_parts_with_a_tiny_value_does_not_fall_when_they_end() {
+    let registry = Registry::new();
+    let engine = manual_engine(&registry);
+    let responder = summing_responder(&engine);
+    let scopes = Vec::from_iter((0..300).map(|group| {
+        let scope = registry.scope([("group", group.to_string())]).unwrap();
+        let sizes = scope.metric("raft_size", "Sizes.").float_histogram(&[1.0]).unwrap();
+        sizes.record(if group == 0 { 1e-7 / 3.0 } else { [0.1, 7.7][group % 2] });
+        scope
+    }));
+    let sum = || samples(&responder, "raft_size_sum ")[0]["raft_size_sum ".len()..].parse::<f64>();
+    let mut previous = sum().unwrap();
+    for first in 0..10 {
+        scopes.iter().skip(first).step_by(10).for_each(|scope| _ = scope.unregister());
+        for current in [sum().unwrap(), sum().unwrap()] {
+            assert!(current >= previous, "fell from {previous} to {current}");
+            previous = current;
+        }
     }
 }
 
