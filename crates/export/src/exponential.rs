@@ -35,12 +35,15 @@ pub(crate) fn above_powers_of_two(
     unit: Unit,
 ) -> impl Iterator<Item = (usize, u64)> + Clone {
     let (shape, divisor) = (shape_of(precision), unit.divisor() as f64);
-    // The exponent of the preceding float is the same for all values in `(2^n, 2^(n+1)]`.
-    let power = move |value: u64| (value as f64 / divisor).next_down().to_bits() >> 52;
+    // Clearing the mantissa of a float leaves the greatest power of two that does not exceed it.
+    let last_power =
+        move |value: u64| f64::from_bits((value as f64 / divisor).to_bits() >> 52 << 52);
     pieces.filter_map(move |Piece { above, count }| {
         let (octave, bucket) = shape.locate(above.bound);
         let (low, high) = shape.bounds(octave, bucket);
-        let is_above = above.bound < high && high < u64::MAX && power(low) < power(above.bound + 1);
+        let is_above = above.bound < high
+            && high < u64::MAX
+            && last_power(above.bound) * divisor >= low as f64;
         is_above.then(|| (shape.first_ordinal(octave) + bucket, count))
     })
 }
