@@ -9,7 +9,6 @@ pub use crate::buckets::{Buckets, are_default_bounds};
 pub use crate::kind::{Kind, add_scalars, is_counter, is_cumulative, is_gauge, is_histogram};
 pub use crate::unit::{UNITS, Unit, time_unit};
 
-use crate::buckets::WIDE_FRACTION;
 use crate::error::Error;
 use crate::limits::{MAX_ADAPTER_BUCKETS, MAX_BUCKETS, MAX_HELP_BYTES};
 use crate::names::{check_metric_name, has_unit};
@@ -30,8 +29,9 @@ const LARGEST_FRACTIONAL_BOUND: f64 = 1e10;
 /// billionths, which have the same divisor.
 pub fn hdr_unit(name: &str, bounds: &[f64]) -> Unit {
     let stem = name.strip_suffix("_total").unwrap_or(name);
-    // The default bounds say nothing about the values, which are mostly small.
-    if bounds != WIDE_FRACTION && bounds.iter().any(|bound| *bound > LARGEST_FRACTIONAL_BOUND) {
+    // Whole units could hold none of the values near a bound below 1.
+    let has_fractions = bounds.iter().any(|bound| 0.0 < *bound && *bound < 1.0);
+    if !has_fractions && bounds.iter().any(|bound| *bound > LARGEST_FRACTIONAL_BOUND) {
         Unit::None
     } else if stem.ends_with("_seconds") {
         Unit::Nanoseconds

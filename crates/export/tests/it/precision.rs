@@ -76,6 +76,15 @@ fn a_value_that_only_a_wide_bucket_counts_gives_no_quantile() {
     assert_eq!(median_after(61, 3.0), 3.0);
 }
 
+#[test]
+fn a_huge_bound_does_not_take_the_precision_from_fractions() {
+    let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
+    let share = registry.metric("call_share", "Shares.").float_histogram(&[0.1, 1.0, f64::MAX]);
+    let engine = engine(&registry, &clock);
+    share.unwrap().record(0.398);
+    assert_eq!(engine.refresh().gauge("call_share_p99"), Ok(0.398));
+}
+
 /// Records calls of 101 to 110 ms, which all lie in one bucket, and returns their p99.
 fn record_narrow_calls(registry: &Registry) -> f64 {
     let metric = registry.metric("call_seconds", "Calls.").buckets(Buckets::Fixed(&[0.1, 0.25]));

@@ -55,9 +55,9 @@ macro_rules! float_handle {
 /// as negative numbers. A snapshot gives no quantile that depends on such values, and PromQL
 /// estimates it from the registered bounds.
 ///
-/// The HDR buckets store billionths, or whole units if you give a bound above 10¹⁰. They cannot
-/// hold a value that is negative or NaN, that is above 9.2 × 10⁹ (9.2 × 10¹⁸ with whole units), or
-/// that would change by more than 0.2 % when rounded.
+/// The HDR buckets store billionths, or whole units if you give a bound above 10¹⁰ and none between
+/// 0 and 1. They cannot hold a value that is negative or NaN, that is above 9.2 × 10⁹ (9.2 × 10¹⁸ with
+/// whole units), or that would change by more than 0.2 % when rounded.
 ///
 /// ```
 /// let registry = tachometer::Registry::new();
