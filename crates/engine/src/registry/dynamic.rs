@@ -162,9 +162,6 @@ pub(crate) struct Member {
     /// Whether lookups may take references to the series' slots; see [`acquire`]. It is set under
     /// the family's `members` lock, and never cleared.
     lends_slots: AtomicBool,
-    /// Whether the series is a gauge that did not start from zero, because earlier changes or
-    /// [guards](refused_guards) may have been refused.
-    began_unknown: bool,
 }
 
 /// An index in a [`MemberList`]. Each member has a slot and a process has fewer than 2^24 slots, so

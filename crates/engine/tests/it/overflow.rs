@@ -365,3 +365,44 @@ fn clearing_a_family_gives_a_series_to_a_gauge_whose_guards_always_overlap() {
     drop((second, refused));
     assert_eq!(lines(&engine), [r#"open{id="1"} 3"#]);
 }
+
+/// Returns a family that is full with the series `id="0"`.
+fn full_family(registry: &Registry) -> FamilyOf<IntGauge, u32> {
+    let open = registry.metric("open", "Help.").keys(["id"]).limit(1);
+    let open: FamilyOf<IntGauge, u32> = open.family_of().unwrap();
+    open.at(0).set(7);
+    open
+}
+
+#[test]
+fn a_refused_guard_changes_only_the_first_series_of_its_life() {
+    let registry = Registry::new();
+    let engine = manual_engine(&registry);
+    let open = full_family(&registry);
+    let earlier = open.at(1).track(1);
+    open.remove(0);
+    open.at(1).set(1);
+    open.remove(1);
+    engine.refresh();
+    let later = open.at(1).track(2);
+    open.at(1).set(2);
+    drop(earlier);
+    assert_eq!(lines(&engine), [r#"open{id="1"} 2"#]);
+    drop(later);
+    assert_eq!(lines(&engine), [r#"open{id="1"} 0"#]);
+}
+
+#[test]
+fn a_refused_guard_leaves_no_number_if_its_first_series_may_have_been_forgotten() {
+    let registry = Registry::new();
+    let open = full_family(&registry);
+    let mut guards = Vec::from_iter((1..3_000).map(|id| open.at(id).track(1)));
+    for id in 1..3_000 {
+        open.remove(id - 1);
+        open.at(id).set(1);
+    }
+    open.remove(2_999);
+    open.at(1).set(0);
+    drop(guards.swap_remove(0));
+    assert_eq!(lines(&manual_engine(&registry)), [r#"open{id="1"} NaN"#]);
+}

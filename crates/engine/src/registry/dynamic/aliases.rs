@@ -137,7 +137,6 @@ impl DynamicFamily {
             is_touched: AtomicBool::new(false),
             is_visited: AtomicBool::new(false),
             lends_slots: AtomicBool::new(false),
-            began_unknown: entry.member.began_unknown,
         });
         alias.position.set(position);
         self.table.insert(alias.clone());

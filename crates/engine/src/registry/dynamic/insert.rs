@@ -224,10 +224,8 @@ impl DynamicFamily {
         // Clear the flag, which may still be set from a time when the process had no free slots.
         self.is_full.store(false, Ordering::Relaxed);
         // Refused changes do not keep a handle or a guard from its series, which may be set later.
-        let began_unknown = !is_adopted && self.is_unknown(hash);
-        if began_unknown {
-            let change = GaugeChange::Set(f64::NAN.to_bits());
-            apply(Update::Gauge { slot: guard.slot() as u32, change });
+        if !is_adopted {
+            self.pass_refusals_to(hash, &guard);
         }
         set_gauge(&guard);
         let (registration, _) = guard.series();
@@ -256,7 +254,6 @@ impl DynamicFamily {
             is_touched: AtomicBool::new(!creates_handle && self.updates_touch()),
             is_visited: AtomicBool::new(false),
             lends_slots: AtomicBool::new(purpose == Purpose::Reference),
-            began_unknown,
         });
         member.position.set(members.states.len());
         self.table.insert(member.clone());

@@ -36,7 +36,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use tachometer_kernel::cut::Cutter;
-use tachometer_kernel::record::Access;
+use tachometer_kernel::record::{Access, GaugeChange, Update, apply};
 use tachometer_kernel::table::{Hashed, Table};
 use tachometer_kernel::{Statistic, locks};
 
@@ -79,6 +79,11 @@ pub(super) fn enum_labels(encodings: &[Encoding]) -> u32 {
     encodings.iter().rev().fold(0, |labels, encoding| labels << 1 | is_enum(encoding))
 }
 
+fn make_unknown(gauge: &SlotGuard) {
+    let change = GaugeChange::Set(f64::NAN.to_bits());
+    apply(Update::Gauge { slot: gauge.slot() as u32, change });
+}
+
 impl DynamicFamily {
     /// Makes later overflow series keep the label at `index`, if it is a string.
     pub(crate) fn keep_in_overflow(&self, index: usize) {
@@ -109,9 +114,18 @@ impl DynamicFamily {
     }
 
     /// Whether the gauge with `hash`, which has no series, may differ from zero.
-    pub(super) fn is_unknown(&self, hash: u64) -> bool {
+    fn is_unknown(&self, hash: u64) -> bool {
         self.lost_changes().is_some_and(|changes| !changes.is_settled(hash))
             || self.has_refused_guards(hash)
+    }
+
+    /// Makes the new `series` of the label values with `hash` NaN if it lacks refused updates, and
+    /// gives it their guards. The caller holds the registry's lock.
+    pub(super) fn pass_refusals_to(&self, hash: u64, series: &SlotGuard) {
+        if self.is_unknown(hash) {
+            make_unknown(series);
+            self.refused_guards().inspect(|guards| guards.hand_over(hash, series));
+        }
     }
 
     pub(super) fn refused_guards(&self) -> Option<&RefusedGuards> {
