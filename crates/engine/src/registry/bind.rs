@@ -75,8 +75,10 @@ impl Registry {
         let guard = SlotGuard::owning(definition, allocation, &contents.scope, &labels);
         contents.add(guard.registration());
         contents.owners.claim(self.owner.as_ref(), guard.registration());
+        let metric = tables.families.get_mut(&guard.definition().name).expect("made above");
+        metric.add_origin(None);
+        metric.pass_refusals_to(guard.registration(), None);
         tables.insert(guard.registration());
-        tables.families.get_mut(&guard.definition().name).expect("made above").add_origin(None);
         Ok(guard)
     }
 

@@ -1,12 +1,13 @@
 //! The series of one metric in a registry.
 
 use super::dynamic::DynamicFamily;
-use super::registration::Flag;
+use super::registration::{Flag, Registration, SlotGuard};
 use super::series::Series;
 use super::series_labels::{Labelled, SeriesLabels};
 use super::sorted_list::{Keyed, SortedList};
 use super::waiting::Waiting;
 use std::sync::Arc;
+use tachometer_model::layout::Labels;
 use tachometer_model::{Definition, Kind};
 
 /// One metric: its definition and all of its series, whether or not it has labels.
@@ -27,6 +28,8 @@ pub(crate) struct MetricFamily {
     pub(crate) is_imported: bool,
     /// How its series were registered, if it is a gauge.
     origins: Origins,
+    /// The names of the constant labels of each family that has refused a gauge, without duplicates.
+    refusing: Vec<Box<[String]>>,
 }
 
 /// The ways in which the series of a metric have been registered.
@@ -45,8 +48,50 @@ enum Origins {
 
 impl MetricFamily {
     pub(super) fn new(definition: Arc<Definition>) -> MetricFamily {
-        let (series, waiting, dynamic_families, origins) = Default::default();
-        MetricFamily { definition, series, waiting, dynamic_families, is_imported: false, origins }
+        let (series, waiting, dynamic_families, origins, refusing) = Default::default();
+        let is_imported = false;
+        MetricFamily {
+            definition,
+            series,
+            waiting,
+            dynamic_families,
+            is_imported,
+            origins,
+            refusing,
+        }
+    }
+
+    /// Notes that `family` is about to refuse its first gauge.
+    pub(super) fn add_refusing(&mut self, family: &DynamicFamily) {
+        let names = family.constant_names();
+        if !self.refusing.contains(&names) {
+            self.refusing.push(names);
+        }
+    }
+
+    /// Gives the new series of `registration` what any family but their `creator`
+    /// [has refused](DynamicFamily::pass_refusals_to_shared) for their labels.
+    pub(super) fn pass_refusals_to(
+        &self,
+        registration: &Arc<Registration>,
+        creator: Option<&DynamicFamily>,
+    ) {
+        for names in &self.refusing {
+            for (index, labels) in registration.labels().enumerate() {
+                let labels = labels.to_labels();
+                let constant = labels.iter().filter(|(name, _)| names.contains(name)).cloned();
+                let constant = Labels::from(Vec::from_iter(constant));
+                if constant.len() == names.len()
+                    && let Some(entry) = self.dynamic_families.get((&constant).into())
+                    && creator.is_none_or(|creator| !std::ptr::eq(creator, &*entry.family))
+                    && let Some(slot) = registration.source(index).slot()
+                {
+                    entry
+                        .family
+                        .pass_refusals_to_shared(&SlotGuard::sharing(slot, &[registration]));
+                }
+            }
+        }
     }
 
     /// Notes that `family` was added, or else a series outside any family. Tells the families of a

@@ -406,3 +406,36 @@ fn a_refused_guard_leaves_no_number_if_its_first_series_may_have_been_forgotten(
     drop(guards.swap_remove(0));
     assert_eq!(lines(&manual_engine(&registry)), [r#"open{id="1"} NaN"#]);
 }
+
+#[test]
+fn a_refused_gauge_is_unknown_whatever_creates_its_series() {
+    let creators: [fn(&Registry) -> IntGauge; 2] = [
+        |scope| scope.metric("open", "Help.").label("id", "1").int_gauge().unwrap(),
+        |scope| {
+            let open = scope.metric("open", "Help.").keys(["id"]).family_of::<IntGauge, u32>();
+            open.unwrap().handle(1)
+        },
+    ];
+    for (create, has_guard) in creators.into_iter().flat_map(|it| [(it, true), (it, false)]) {
+        let registry = Registry::new();
+        let engine = manual_engine(&registry);
+        let open = registry.metric("open", "Help.").keys(["shard", "id"]).limit(1);
+        let open: FamilyOf<IntGauge, (u32, u32)> = open.family_of().unwrap();
+        open.at((0, 0)).set(7);
+        let guard = has_guard.then(|| open.at((7, 1)).track(1));
+        if !has_guard {
+            open.at((7, 1)).inc();
+        }
+        let [handle, _never_refused] =
+            ["7", "8"].map(|shard| create(&registry.scope([("shard", shard)]).unwrap()));
+        let value = |shard| engine.refresh().gauge_with("open", &[("shard", shard)]).unwrap();
+        assert!(value("7").is_nan());
+        assert_eq!(value("8"), 0.0);
+        handle.set(5);
+        match guard {
+            Some(guard) => drop(guard),
+            None => open.at((7, 1)).dec(),
+        }
+        assert_eq!(value("7"), 4.0);
+    }
+}

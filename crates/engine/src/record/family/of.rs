@@ -54,8 +54,7 @@ use std::time::Duration;
 /// decrement in the new one. If the new series falls below zero, the engine moves the missing
 /// increments to it before the next complete snapshot.
 ///
-/// A gauge may have been set, so it is not corrected: if its `inc` was dropped, its `dec` leaves it
-/// too low.
+/// A gauge whose changes were dropped has no series, or is NaN, until its value is known again.
 ///
 /// A family has up to 1,000 overflow series that keep labels. Further combinations share one that
 /// keeps none. A label that is an `Option` of an enum is not kept.

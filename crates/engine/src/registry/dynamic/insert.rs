@@ -226,6 +226,9 @@ impl DynamicFamily {
         // Refused changes do not keep a handle or a guard from its series, which may be set later.
         if !is_adopted {
             self.pass_refusals_to(hash, &guard);
+            if self.may_share_gauges.load(Ordering::Relaxed) {
+                tables.families[self.name()].pass_refusals_to(guard.registration(), Some(self));
+            }
         }
         set_gauge(&guard);
         let (registration, _) = guard.series();

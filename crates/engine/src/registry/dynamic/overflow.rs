@@ -128,6 +128,17 @@ impl DynamicFamily {
         }
     }
 
+    /// Like [`Self::pass_refusals_to`], for a `series` that something else has created.
+    pub(in crate::registry) fn pass_refusals_to_shared(&self, series: &SlotGuard) {
+        let (_, labels) = series.series();
+        if !self.has_digests() {
+            self.with_values_of(labels, |values| self.pass_refusals_to(hash_of(values), series));
+        } else if self.overflowed.get().is_some() && self.texts_of(labels).is_some() {
+            // The key cannot be computed from the labels, so it may be any that was refused.
+            make_unknown(series);
+        }
+    }
+
     pub(super) fn refused_guards(&self) -> Option<&RefusedGuards> {
         self.overflowed.get()?.refused_guards.as_ref()
     }
@@ -288,6 +299,9 @@ impl DynamicFamily {
                 tables.overflowed_families.push(Arc::downgrade(&entry.family));
             }
             let is_gauge = self.definition.kind == Kind::Gauge;
+            if is_gauge && let Some(metric) = tables.families.get_mut(self.name()) {
+                metric.add_refusing(self);
+            }
             // An invalid label value overflows long before the family is full.
             let capacity = members.states.len().max(self.limit().min(DEFAULT_FAMILY_LIMIT));
             Box::new(Overflowed {

@@ -193,7 +193,7 @@ impl RefusedGuards {
         let first = predecessor.as_ref().map_or(*pruned_at, |it| it.tickets.1.wrapping_add(1));
         self.heirs.insert(Arc::new(Heir {
             hash,
-            registration: Arc::downgrade(series.registration()),
+            registration: Arc::downgrade(series.series().0),
             slot: series.slot() as u32,
             generation: generation_of(cell),
             tickets: (first, now),

@@ -108,22 +108,26 @@ impl DynamicFamily {
         }
     }
 
-    /// Calls `f` with the label values of the member that has `labels`. Returns `None` if no member
-    /// of this family can have them.
-    fn with_values_of<T>(
-        &self,
-        labels: SeriesLabels<'_>,
-        f: impl FnOnce(&[Packed<'_>]) -> T,
-    ) -> Option<T> {
+    /// Returns the texts of the label values of the member that has `labels`. Returns `None` if no
+    /// member of this family can have them.
+    pub(super) fn texts_of<'a>(&self, labels: SeriesLabels<'a>) -> Option<Vec<&'a str>> {
         if !labels.includes(self.constant_labels()) {
             return None;
         }
         let value = |name: &String| labels.get(name).unwrap_or_default();
         let texts: Vec<&str> = self.config.label_names.iter().map(value).collect();
         // A series that has further labels cannot be a member of this family.
-        if self.constant_labels.len() + self.own_labels(&texts).len() != labels.len() {
-            return None;
-        }
+        (self.constant_labels.len() + self.own_labels(&texts).len() == labels.len())
+            .then_some(texts)
+    }
+
+    /// Like [`Self::texts_of`], but calls `f` with the label values.
+    pub(super) fn with_values_of<T>(
+        &self,
+        labels: SeriesLabels<'_>,
+        f: impl FnOnce(&[Packed<'_>]) -> T,
+    ) -> Option<T> {
+        let texts = self.texts_of(labels)?;
         let values = texts.iter().enumerate().map(|(index, text)| self.encoding(index).parse(text));
         Some(f(&values.collect::<Option<Vec<_>>>()?))
     }
