@@ -439,3 +439,17 @@ fn a_refused_gauge_is_unknown_whatever_creates_its_series() {
         assert_eq!(value("7"), 4.0);
     }
 }
+
+#[test]
+fn a_refused_zero_does_not_settle_a_gauge_with_a_refused_guard() {
+    let registry = Registry::new();
+    let engine = manual_engine(&registry);
+    let open = full_family(&registry);
+    let guard = open.at(1).track(1);
+    open.at(1).set(0);
+    drop(guard);
+    open.remove(0);
+    engine.refresh();
+    open.at(1).inc();
+    assert_eq!(lines(&engine), [""; 0]);
+}

@@ -330,7 +330,9 @@ impl DynamicFamily {
         match (hashes, lost_changes, purpose) {
             (Some(hashes), _, _) => hashes.insert(hash),
             (_, Some(changes), Purpose::Add(bits)) => changes.add(hash, f64::from_bits(bits)),
-            (_, Some(changes), Purpose::Set(0)) if changes.is_settled(hash) => {}
+            // Setting zero changes nothing, unless this or another family has refused more.
+            (_, _, Purpose::Set(0))
+                if !self.is_unknown(hash) && !self.may_share_gauges.load(Ordering::Relaxed) => {}
             (_, Some(changes), Purpose::Set(_) | Purpose::Handle | Purpose::OwningHandle) => {
                 changes.give_up(hash);
             }
