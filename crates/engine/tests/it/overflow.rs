@@ -453,3 +453,17 @@ fn a_refused_zero_does_not_settle_a_gauge_with_a_refused_guard() {
     open.at(1).inc();
     assert_eq!(lines(&engine), [""; 0]);
 }
+
+#[test]
+fn a_change_that_was_refused_before_a_removal_cancels_no_later_one() {
+    let registry = Registry::new();
+    let engine = manual_engine(&registry);
+    let open = full_family(&registry);
+    open.at(1).dec();
+    open.remove(0);
+    open.at(1).set(5);
+    open.remove(1);
+    engine.refresh();
+    (0..2).for_each(|_| open.at(1).inc());
+    assert_eq!(lines(&engine), [""; 0]);
+}

@@ -124,6 +124,10 @@ impl DynamicFamily {
     pub(super) fn pass_refusals_to(&self, hash: u64, series: &SlotGuard) {
         if self.is_unknown(hash) {
             make_unknown(series);
+            // These changes end with the series, so they must not cancel those after its removal.
+            if let Some(changes) = self.lost_changes().filter(|it| !it.is_settled(hash)) {
+                changes.give_up(hash);
+            }
             self.refused_guards().inspect(|guards| guards.hand_over(hash, series));
         }
     }
