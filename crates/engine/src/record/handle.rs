@@ -79,7 +79,7 @@ impl RawHandle {
 
     /// Unregisters the series, unless the handle is a `static`.
     pub(crate) fn unregister(&self) {
-        if let Some(guard) = self.metadata.guard() {
+        if let Some(guard) = self.metadata.borrow_guard() {
             guard.unregister(self.metadata.holder());
         }
     }

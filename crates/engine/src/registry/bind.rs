@@ -58,12 +58,9 @@ impl Registry {
             tables.evict(&definition.name, SeriesLabels::new(&self.scope, own_labels));
         }
         if let Some(existing) = tables.find(definition, &self.scope, &labels)? {
+            let scope = self.contents(&mut tables.scopes).scope.clone();
             for registration in existing.owners() {
-                if tables.scopes.home_of(registration).is_none() {
-                    let scope = self.contents(&mut tables.scopes).scope.clone();
-                    tables.scopes.give_home(registration, scope);
-                }
-                tables.scopes.claim(self.owner.as_ref(), registration);
+                tables.scopes.join(registration, &scope, self.owner.as_ref());
             }
             return Ok(existing);
         }
@@ -149,7 +146,8 @@ impl Registry {
                     });
                 }
                 (_, ValueSource::Process(_) | ValueSource::One) => {
-                    tables.scopes.claim(self.owner.as_ref(), &existing);
+                    let scope = self.contents(&mut tables.scopes).scope.clone();
+                    tables.scopes.join(&existing, &scope, self.owner.as_ref());
                     return Ok(());
                 }
                 _ => {

@@ -124,9 +124,9 @@ pub(super) struct Scopes {
     /// An index with one entry for each label of each scope: the hash of that label, and all labels
     /// of the scope.
     label_index: BTreeSet<(u64, Labels)>,
-    /// The result of [`Scopes::home_of`], for a series that has gained or lost its home since it was
+    /// The result of [`Scopes::homes_of`], for a series that has gained or lost a home since it was
     /// created.
-    homes: Notes<Option<Labels>>,
+    homes: Notes<Vec<Labels>>,
 }
 
 fn hash_of(value: impl Hash) -> u64 {
@@ -151,44 +151,61 @@ impl Scopes {
         })
     }
 
-    /// Returns the labels of the scope that lists `registration` and has its claims. A series that
-    /// only families have has no such *home*.
-    pub(super) fn home_of<'a>(&'a self, registration: &'a Registration) -> Option<&'a Labels> {
-        match self.homes.get(registration.serial_number()) {
-            Some(home) => home.as_ref(),
-            None if registration.has(Flag::CreatedByFamily) => None,
-            None => registration.scope.as_ref().map(|scope| &scope.labels),
+    /// Returns the labels of the *homes* of `registration`: the scopes that it was registered through.
+    /// Each lists it, and has the claims of its own owners. A series that only families have has none.
+    pub(super) fn homes_of<'a>(&'a self, registration: &'a Registration) -> &'a [Labels] {
+        match (self.homes.get(registration.serial_number()), &registration.scope) {
+            (Some(homes), _) => homes,
+            (None, Some(scope)) if !registration.has(Flag::CreatedByFamily) => {
+                std::slice::from_ref(&scope.labels)
+            }
+            _ => &[],
         }
     }
 
-    fn home_contents(&mut self, registration: &Registration) -> Option<&mut ScopeContents> {
-        let key = key_of(self.home_of(registration)?);
-        self.by_labels.get_mut(&key)
+    /// Makes `scope` a home of the existing `registration`, and `owner` one of its owners.
+    pub(super) fn join(
+        &mut self,
+        registration: &Arc<Registration>,
+        scope: &Arc<Scope>,
+        owner: Option<&Arc<Owner>>,
+    ) {
+        let homes = self.homes_of(registration);
+        let is_new = !homes.contains(&scope.labels);
+        if is_new {
+            let homes = [homes, std::slice::from_ref(&scope.labels)].concat();
+            self.homes.insert(registration, homes);
+        }
+        let contents = self.get_or_insert(&scope.labels, || scope.clone());
+        if is_new {
+            contents.add(registration);
+        }
+        contents.owners.claim(owner, registration);
     }
 
-    /// Lists a series that only families have had in `scope`.
-    pub(super) fn give_home(&mut self, registration: &Arc<Registration>, scope: Arc<Scope>) {
-        self.homes.insert(registration, Some(scope.labels.clone()));
-        self.get_or_insert(&scope.labels, || scope.clone()).add(registration);
-    }
-
-    /// Removes `registration` and its claims from its home. The result is that of
-    /// [`Scopes::remove_from`].
-    #[must_use]
-    pub(super) fn leave_home(&mut self, registration: &Arc<Registration>) -> Option<ScopeContents> {
-        let home = self.home_of(registration).cloned();
+    /// Removes `registration` and its claims from the homes in `leaving`. Adds the results of
+    /// [`Scopes::remove_from`] to `emptied`.
+    pub(super) fn leave(
+        &mut self,
+        registration: &Arc<Registration>,
+        leaving: impl Fn(&Labels) -> bool,
+        emptied: &mut Vec<ScopeContents>,
+    ) {
+        let (left, kept): (Vec<_>, _) =
+            self.homes_of(registration).iter().cloned().partition(leaving);
         if registration.has(Flag::Ended) {
             self.homes.remove(registration);
         } else {
-            self.homes.insert(registration, None);
+            self.homes.insert(registration, kept);
         }
-        self.remove_from(&home?, |contents| contents.remove(registration))
+        for home in left {
+            emptied.extend(self.remove_from(&home, |contents| contents.remove(registration)));
+        }
     }
 
-    /// Makes `owner` an owner of `registration`, whose home may be another scope.
+    /// Makes `owner` an owner of the family with `registration`, whose home may be another scope.
     pub(super) fn claim(&mut self, owner: Option<&Arc<Owner>>, registration: &Arc<Registration>) {
-        if owner.is_some()
-            && let Some(contents) = self.home_contents(registration)
+        if let Some(contents) = registration.scope.as_ref().and_then(|it| self.get_mut(&it.labels))
         {
             contents.owners.claim(owner, registration);
         }
@@ -198,10 +215,15 @@ impl Scopes {
         self.by_labels.get_mut(&key_of(labels))
     }
 
-    /// Releases the claim that `holder` has of `registration`, and returns whether that must end.
-    pub(super) fn release(&mut self, holder: Option<&Holder>, registration: &Registration) -> bool {
-        let contents = self.home_contents(registration);
-        contents.is_none_or(|contents| contents.owners.release(Item::of(registration), holder))
+    /// Releases the claim that `holder` has of `registration` in `home`, and returns whether that
+    /// must leave it.
+    pub(super) fn release(
+        &mut self,
+        home: &Labels,
+        holder: Option<&Holder>,
+        registration: &Registration,
+    ) -> bool {
+        self.get_mut(home).is_none_or(|it| it.owners.release(Item::of(registration), holder))
     }
 
     /// Removes and returns everything that has `labels` and is not `spared`. `labels` must not be
@@ -265,10 +287,12 @@ impl Scopes {
         if is_unused { self.remove(labels) } else { None }
     }
 
-    /// Removes an expired series from its scope. The scope is kept even if it becomes empty.
+    /// Removes an expired series from its scopes. A scope is kept even if it becomes empty.
     pub(super) fn remove_expired(&mut self, registration: &Arc<Registration>) {
-        if let Some(contents) = self.home_contents(registration) {
-            contents.remove(registration);
+        for home in self.homes_of(registration).to_vec() {
+            if let Some(contents) = self.get_mut(&home) {
+                contents.remove(registration);
+            }
         }
         self.homes.remove(registration);
     }

@@ -526,10 +526,7 @@ impl MemberState {
 
     /// Whether anything but the registry and its families holds the series.
     fn has_handles(&self) -> bool {
-        // In this order, so that a family that leaves in between cannot hide a handle. One that
-        // joins in between keeps the series itself.
-        let registration = self.registration();
-        Arc::strong_count(registration) > registration.labels().len() + self.family_count()
+        self.registration().handle_count() > 0
     }
 
     /// Keeps the series from being removed at the next sweep, because it was looked up.

@@ -53,6 +53,12 @@ struct Identity {
     released_at: AtomicU64,
 }
 
+impl Holder {
+    pub(super) fn has_only_labels_of(&self, scope: &Labels) -> bool {
+        self.0.labels.iter().all(|label| scope.contains(label))
+    }
+}
+
 impl Identity {
     /// Returns this owner and those that it is nested in.
     fn lineage(self: &Arc<Self>) -> impl Iterator<Item = &Arc<Identity>> {

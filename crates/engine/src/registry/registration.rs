@@ -186,6 +186,15 @@ impl Registration {
         memberships
     }
 
+    /// Counts the references other than those of the registry and of families.
+    pub(super) fn handle_count(self: &Arc<Self>) -> usize {
+        // In this order, so that a family that leaves in between cannot hide a handle. One that
+        // joins in between keeps the series itself.
+        let references = Arc::strong_count(self);
+        let memberships = usize::from(self.memberships().load(Ordering::Relaxed));
+        references.saturating_sub(self.labels().len() + memberships)
+    }
+
     fn rare_content(&self) -> Option<&RareContent> {
         match &self.content {
             Content::Series { .. } => None,

@@ -12,7 +12,7 @@
 //! | Ended | A registration or a lookup | A new live series, from zero, which waits for the next row unless it is a gauge or an up-down counter |
 //! | Ended | A snapshot has its final value, or no engine runs | Absent |
 //!
-//! Several families, and a registration outside any family, can have the same series. Each of them
+//! Several families, and scopes with different labels, can have the same series. Each of them
 //! gives the series up by its own rules, and only the last one ends it. A call that cannot tell who
 //! makes it ends the series for all: `unregister` on a handle without an owner, for example.
 //!
@@ -32,7 +32,7 @@ use super::allocation::{NO_HDR_SLOT, width_of};
 use super::borrowed_slots::BorrowedSlots;
 use super::contents::ScopeContents;
 use super::dynamic::DynamicFamily;
-use super::owners::{Holder, SparedBy};
+use super::owners::{Holder, Item, SparedBy};
 use super::registration::Flag;
 use super::scan::CHUNK_LEN;
 use super::series_labels::Labelled as _;
@@ -48,7 +48,7 @@ use tachometer_kernel::cut::Cutter;
 use tachometer_kernel::locks;
 use tachometer_model::definition::DefinitionExt as _;
 use tachometer_model::histogram::float::FloatTotals;
-use tachometer_model::layout::ValueSource;
+use tachometer_model::layout::{Labels, ValueSource};
 
 /// The items removed from a registry. Drop this after the registry's locks are released, because a
 /// callback's destructor may use the registry.
@@ -70,7 +70,8 @@ impl Registry {
     /// labels, whatever was also registered through that one stays, unless it has been unregistered
     /// or dropped. A component can therefore be created before the one that it replaces is
     /// unregistered. Clones of a scope are one owner. A scope through which nothing was ever
-    /// registered removes everything that has its labels, whoever owns it.
+    /// registered removes what any scope with its labels has. In either case, a series stays if it was
+    /// also registered through a view that lacks one of those labels.
     ///
     /// The series appear with their final values in one more snapshot, and are then removed. Gauge
     /// callbacks are called once more for that snapshot, but collectors are not called again.
@@ -127,7 +128,7 @@ impl Registry {
                     dynamic_family.end(tables, removed);
                 }
                 for registration in contents.registrations.iter().filter_map(Weak::upgrade) {
-                    tables.leave_to_families(&registration, removed);
+                    tables.leave(&registration, |home| *home == contents.scope.labels, removed);
                 }
                 let hooks =
                     contents.collectors.keys().filter_map(|id| tables.collectors.remove(*id));
@@ -187,7 +188,7 @@ impl Registry {
             tables.release_standby(self, name, &labels);
             let can_end = registration.can_end();
             // The members of a family have no owners of their own.
-            let has_home = tables.scopes.home_of(&registration).is_some();
+            let has_home = !tables.scopes.homes_of(&registration).is_empty();
             tables.release(self.holder_if_used().filter(|_| has_home), &registration, removed);
             if let Some(scope) = &registration.scope {
                 tables.recall_standby(&scope.labels, removed);
@@ -389,23 +390,41 @@ impl Tables {
         registration: &Arc<Registration>,
         removed: &mut RemovedItems,
     ) {
-        if !self.scopes.release(holder, registration) {
-            return;
-        }
-        if holder.is_some() && self.families_with(registration).any(DynamicFamily::is_held) {
-            self.leave_to_families(registration, removed);
+        let mut leaving = self.scopes.homes_of(registration).to_vec();
+        let home_count = leaving.len();
+        leaving.retain(|home| {
+            if holder.is_none_or(|holder| holder.has_only_labels_of(home)) {
+                return self.scopes.release(home, holder, registration);
+            }
+            // A registry without labels makes no claims, so any handle but the caller's may be its own.
+            let is_claimed = home.is_empty() && registration.handle_count() > 1
+                || (self.scopes.get_mut(home))
+                    .is_some_and(|it| it.owners.is_spared(Item::of(registration), SparedBy::Any));
+            !is_claimed
+        });
+        if leaving.len() < home_count
+            || holder.is_some() && self.families_with(registration).any(DynamicFamily::is_held)
+        {
+            self.leave(registration, |home| leaving.contains(home), removed);
         } else {
             self.end(registration, removed);
         }
     }
 
-    /// Takes `registration` out of its [home](super::contents::Scopes::home_of), and ends it unless a
-    /// family has it.
-    fn leave_to_families(&mut self, registration: &Arc<Registration>, removed: &mut RemovedItems) {
-        if registration.memberships().load(Ordering::Relaxed) == 0 {
+    /// Takes `registration` out of the [homes](super::contents::Scopes::homes_of) in `leaving`, and
+    /// ends it unless another home or a family has it.
+    fn leave(
+        &mut self,
+        registration: &Arc<Registration>,
+        leaving: impl Fn(&Labels) -> bool,
+        removed: &mut RemovedItems,
+    ) {
+        if registration.memberships().load(Ordering::Relaxed) == 0
+            && self.scopes.homes_of(registration).iter().all(&leaving)
+        {
             self.end_non_member(registration, removed);
         } else if registration.can_end() {
-            removed.scopes.extend(self.scopes.leave_home(registration));
+            self.scopes.leave(registration, leaving, &mut removed.scopes);
         }
     }
 
@@ -446,7 +465,7 @@ impl Tables {
         self.push_ended(registration);
         self.adopters.remove(registration);
         removed.watches.add(self, registration);
-        removed.scopes.extend(self.scopes.leave_home(registration));
+        self.scopes.leave(registration, |_| true, &mut removed.scopes);
         true
     }
 

@@ -167,3 +167,42 @@ fn the_warning_about_a_large_family_can_name_a_label_of_the_scopes_that_created_
     let warning = r#"its label "shard" has the most values (1000)"#;
     assert!(stderr.as_ref().is_none_or(|stderr| stderr.contains(warning)), "{stderr:?}");
 }
+
+#[test]
+fn a_series_of_scopes_with_different_labels_ends_with_the_last_of_them() {
+    const LABELS: [(&str, &str); 2] = [("peer", "2"), ("shard", "7")];
+    let register = |scope: &Registry, own: &[(&str, &str)]| {
+        let metric = scope.metric("calls_total", "Calls.");
+        own.iter().fold(metric, |it, &(name, value)| it.label(name, value)).counter().unwrap()
+    };
+    for case in 0..12 {
+        let (is_leaver_first, leaves_by_handle) = (case % 2 == 0, case / 2 % 2 == 0);
+        let registry = Registry::new();
+        let engine = manual_engine(&registry);
+        let peer = registry.scope([LABELS[0]]).unwrap();
+        let shard = registry.scope([LABELS[1]]).unwrap();
+        let nested = peer.scope([LABELS[1]]).unwrap();
+        let ((leaver, leaver_labels), (keeper, keeper_labels)) = [
+            ((&shard, &LABELS[..1]), (&peer, &LABELS[1..])),
+            ((&shard, &LABELS[..1]), (&registry, &LABELS[..])),
+            ((&nested, &LABELS[..0]), (&peer, &LABELS[1..])),
+        ][case / 4];
+        let earlier = is_leaver_first.then(|| register(leaver, leaver_labels));
+        let kept = register(keeper, keeper_labels);
+        let left = earlier.unwrap_or_else(|| register(leaver, leaver_labels));
+        left.inc();
+        if leaves_by_handle {
+            (0..2).for_each(|_| left.unregister());
+        } else {
+            leaver.unregister();
+        }
+        kept.inc();
+        assert_eq!(settle(&engine).counter("calls_total"), Ok(2), "{case}");
+        if case / 4 == 1 {
+            kept.unregister();
+        } else {
+            keeper.unregister();
+        }
+        assert!(settle(&engine).is_empty(), "{case}");
+    }
+}

@@ -56,7 +56,7 @@ impl DynamicFamily {
     pub(crate) fn unregister(&self, holder: Option<&Holder>) {
         let Some(registry) = self.scope.registry() else { return };
         registry.unregister_with(|tables, removed| {
-            if !tables.scopes.release(holder, self.registration()) {
+            if !tables.scopes.release(&self.scope.labels, holder, self.registration()) {
                 return;
             }
             self.end(tables, removed);
@@ -200,7 +200,7 @@ impl DynamicFamily {
 impl MemberState {
     /// Ends the series of a member that has left its family, unless something else has it.
     pub(super) fn end(self, tables: &mut Tables, removed: &mut RemovedItems) {
-        if self.family_count() == 1 && tables.scopes.home_of(self.registration()).is_none() {
+        if self.family_count() == 1 && tables.scopes.homes_of(self.registration()).is_empty() {
             tables.end_non_member(self.registration(), removed);
         }
     }

@@ -210,9 +210,10 @@ impl DynamicFamily {
             let registration = entry.registration();
             // If the family's own scope has registered the series after the family, it has only taken
             // a handle to it.
-            let is_registered_elsewhere = tables.scopes.home_of(registration).is_some_and(|home| {
-                *home != self.scope.labels || !registration.has(Flag::CreatedByFamily)
-            });
+            let is_registered_elsewhere =
+                tables.scopes.homes_of(registration).iter().any(|home| {
+                    *home != self.scope.labels || !registration.has(Flag::CreatedByFamily)
+                });
             if entry.family_count() == 1 && !is_registered_elsewhere {
                 registration.labels().for_each(|labels| tables.remove(registration, labels));
                 tables.scopes.remove_expired(registration);
