@@ -206,3 +206,23 @@ fn a_series_of_scopes_with_different_labels_ends_with_the_last_of_them() {
         assert!(settle(&engine).is_empty(), "{case}");
     }
 }
+
+#[test]
+fn forget_leaves_a_series_that_the_scope_of_the_family_has_registered_by_itself() {
+    for is_plain_first in [true, false] {
+        let registry = Registry::new();
+        let engine = manual_engine(&registry);
+        let shard = registry.scope([("shard", "7")]).unwrap();
+        let metric = || shard.metric("calls_total", "Calls.");
+        let family: Family<Counter> = metric().keys(["id"]).family_of().unwrap();
+        if !is_plain_first {
+            family.at(["1"]).add(0);
+        }
+        metric().label("id", "1").counter().unwrap().inc();
+        family.at(["1"]).inc();
+        family.forget("id", "1");
+        assert_eq!(settle(&engine).counter("calls_total"), Ok(2));
+        shard.unregister();
+        assert!(settle(&engine).is_empty());
+    }
+}

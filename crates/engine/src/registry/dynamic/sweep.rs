@@ -209,11 +209,12 @@ impl DynamicFamily {
             let entry = members.remove(position, &self.table);
             let registration = entry.registration();
             // If the family's own scope has registered the series after the family, it has only taken
-            // a handle to it.
-            let is_registered_elsewhere =
-                tables.scopes.homes_of(registration).iter().any(|home| {
-                    *home != self.scope.labels || !registration.has(Flag::CreatedByFamily)
-                });
+            // a handle to it, as far as expiry goes. `forget` leaves it to that scope, like `remove`.
+            let is_registered_elsewhere = tables.scopes.homes_of(registration).iter().any(|home| {
+                entry.is_forgotten
+                    || *home != self.scope.labels
+                    || !registration.has(Flag::CreatedByFamily)
+            });
             if entry.family_count() == 1 && !is_registered_elsewhere {
                 registration.labels().for_each(|labels| tables.remove(registration, labels));
                 tables.scopes.remove_expired(registration);
