@@ -15,6 +15,7 @@ use super::periodic::is_periodic_snapshot;
 use super::sources::{Source, Sources};
 use crate::logging::{Level, log_message};
 use crate::peaks::HistogramPeaks;
+use crate::registry::idle::count_or_value;
 use crate::registry::layout::current_layout;
 use crate::registry::slowest::DrainedOperations;
 use crate::registry::values_after_cut::{Amender, Amendments};
@@ -328,14 +329,6 @@ fn warn_if_truncated(definition: &Definition, value: f64) {
             definition.name
         );
         log_message(Level::Warn, message);
-    }
-}
-
-/// Returns the number of observations of the histogram at `slot`, or the value of a scalar.
-fn count_or_value(cutter: &Cutter, slot: usize, kind: Kind) -> u64 {
-    match kind {
-        Kind::Histogram => cutter.counts(slot).map_or(0, |counts| counts.count()),
-        _ => cutter.scalar(slot),
     }
 }
 

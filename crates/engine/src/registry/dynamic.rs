@@ -81,6 +81,9 @@ pub(crate) struct DynamicFamily {
     /// - Any other value: all such members had handles when [`Scope::dropped_handles`] had this
     ///   value, so no sweep is needed until that count changes.
     pending_removals: AtomicU64,
+    /// [`Scope::dropped_handles`] when [`DynamicFamily::sweep_without_engine`] was last due, less one
+    /// for each `forget` since. Relaxed: it only decides when to sweep.
+    departures_at_sweep: AtomicU64,
     /// The members that the application has removed. A timer checks this list when it stops, so
     /// that it does not recreate a series that was removed while it was running.
     removals: Removals,
@@ -450,7 +453,7 @@ impl DynamicFamily {
         if !self.config.label_names.iter().any(|name| name == label) {
             return;
         }
-        let _setup = locks::setup();
+        let setup = locks::setup();
         let mut members = self.lock();
         for position in self.positions_with(&mut members, label, value) {
             members.states[position].is_forgotten = true;
@@ -463,6 +466,9 @@ impl DynamicFamily {
             members.states[position].was_changed_by_lookup |= was_touched;
         }
         self.request_full_sweep(&mut members);
+        drop((members, setup));
+        self.departures_at_sweep.fetch_sub(1, Ordering::Relaxed);
+        self.sweep_without_engine();
     }
 
     /// Makes the next sweep look at every member.

@@ -8,6 +8,7 @@ use super::allocation::width_of;
 use super::registration::SlotGuard;
 use std::fmt;
 use std::time::Duration;
+use tachometer_kernel::cut::Cutter;
 use tachometer_kernel::histogram::Extremes;
 use tachometer_model::Kind;
 
@@ -37,6 +38,14 @@ impl SweepContext<'_> {
         (guard.slot()..guard.slot() + width_of(definition))
             .map(|slot| (self.read_total)(slot, definition.kind))
             .fold(in_hdr_slot, u64::wrapping_add)
+    }
+}
+
+/// Returns the number of observations of the histogram at `slot`, or the value of a scalar.
+pub(crate) fn count_or_value(cutter: &Cutter, slot: usize, kind: Kind) -> u64 {
+    match kind {
+        Kind::Histogram => cutter.counts(slot).map_or(0, |counts| counts.count()),
+        _ => cutter.scalar(slot),
     }
 }
 

@@ -183,3 +183,32 @@ fn remote_write_marks_a_removed_peer_as_stale_once() {
     peer.append_entries_sent.inc();
     assert_eq!(count_markers(&engine), 0);
 }
+
+#[test]
+fn peers_that_have_left_do_not_fill_a_family_without_an_engine() {
+    type Life = fn(&FamilyOf<Counter, u32>, u32);
+    let lives: [Life; 2] = [
+        |sent, peer| sent.member(peer).inc(),
+        |sent, peer| {
+            sent.at(peer).inc();
+            sent.forget("peer", &peer.to_string());
+        },
+    ];
+    // Another test's open update would keep the removals waiting.
+    test_support::run_isolated(|| {
+        for (live, limit) in lives.into_iter().flat_map(|it| [(it, 10), (it, 50_000)]) {
+            let registry = Registry::new();
+            let sent = registry.metric("sent_total", "Sent.").keys(["peer"]).limit(limit);
+            let sent: FamilyOf<Counter, u32> = sent.family_of().unwrap();
+            let held = sent.member(0);
+            sent.at(1).inc();
+            (2..3_000).for_each(|peer| live(&sent, peer));
+            held.add(5);
+            let now = manual_engine(&registry).refresh();
+            assert!(now.len() < 1_000, "{} series", now.len());
+            assert_eq!(now.select("sent_total", &[("overflow", "true")]).count(), 0);
+            assert_eq!(now.counter_with("sent_total", &[("peer", "0")]), Ok(5));
+            assert_eq!(now.counter_with("sent_total", &[("peer", "1")]), Ok(1));
+        }
+    });
+}

@@ -111,6 +111,9 @@ impl SeriesTable {
         purpose: Purpose,
     ) -> FoundSeries {
         let family = &*self.family;
+        if purpose == Purpose::OwningHandle && may_add_series() {
+            family.sweep_without_engine();
+        }
         let existing = if purpose == Purpose::Handle { family.try_acquire(values) } else { None };
         let guard = existing.or_else(|| {
             family.check_label_count(values);

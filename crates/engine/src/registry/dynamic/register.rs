@@ -271,6 +271,7 @@ impl DynamicFamily {
             config,
             constant_labels,
             scale: DurationScale::of(definition),
+            departures_at_sweep: AtomicU64::new(scope.dropped_handles()),
             scope,
             removals: Default::default(),
             is_full: AtomicBool::new(false),

@@ -5,6 +5,9 @@
 //! member that is [owned by its handles](super::Purpose::OwningHandle) or was
 //! [forgotten](DynamicFamily::forget) is removed without waiting for that time.
 //!
+//! Without an engine, the calls that leave such members behind
+//! [sweep the family themselves](DynamicFamily::sweep_without_engine).
+//!
 //! A gauge's value stays valid however long ago it was set. A gauge can therefore expire only if
 //! nothing but handles have changed it, and they have all been dropped. Any other gauge stays until
 //! it is forgotten, or until it is zero after it has had a guard.
@@ -14,11 +17,21 @@ use super::{DynamicFamily, MUST_SWEEP, Member, MemberList, MemberState, NO_REMOV
 use crate::Kind;
 use crate::registry::Tables;
 use crate::registry::allocation::is_float;
-use crate::registry::idle::{ExpiryAction, SweepContext};
+use crate::registry::idle::{ExpiryAction, SweepContext, count_or_value};
 use crate::registry::registration::Flag;
 use crate::registry::scan::CHUNK_LEN;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
+use tachometer_kernel::sync::reentrancy::Busy;
+use tachometer_kernel::{census, locks};
+
+/// Without an engine, a family is swept when about one in this many of its members may have left.
+const MEMBERS_PER_DEPARTURE: usize = 8;
+/// A smaller family counts as this large, unless its limit is lower, because each sweep needs a cut.
+const MIN_MEMBERS_PER_CUT: usize = 1_024;
+/// Short, because the caller may have a group of updates open, which the cut would wait for in vain.
+const CUT_TIMEOUT: Duration = Duration::from_millis(1);
 
 impl DynamicFamily {
     /// Sweeps the family, and requests another sweep if members may be due for removal later.
@@ -31,6 +44,44 @@ impl DynamicFamily {
         {
             self.scope.request_sweep();
         }
+    }
+
+    /// Makes a cut and sweeps the family, if no engine does so and enough members have been forgotten
+    /// or have lost a handle. This takes constant time for each of those on average.
+    pub(crate) fn sweep_without_engine(&self) {
+        let dropped_handles = self.scope.dropped_handles();
+        let departures =
+            dropped_handles.wrapping_sub(self.departures_at_sweep.load(Ordering::Relaxed));
+        let is_due = |members: usize| departures >= (members / MEMBERS_PER_DEPARTURE) as u64;
+        if !is_due(self.limit().min(MIN_MEMBERS_PER_CUT)) {
+            return;
+        }
+        let (Some(_busy), Some(registry)) = (Busy::begin(), self.scope.registry()) else { return };
+        let (has_engine, len) =
+            registry.with_tables(|it| (it.has_engine(), self.lock().states.len()));
+        if !has_engine && !is_due(len) {
+            return;
+        }
+        self.departures_at_sweep.store(dropped_handles, Ordering::Relaxed);
+        if has_engine {
+            return;
+        }
+        let mut cutter = locks::cutter();
+        // An engine that has started meanwhile must get the final values.
+        if registry.lock().has_engine() {
+            return;
+        }
+        let cut = locks::cut(&mut cutter, CUT_TIMEOUT);
+        let _census = census::share();
+        self.sweep_members(&SweepContext {
+            // Only an engine has a clock, so no idle time passes.
+            now: Duration::ZERO,
+            is_settled: cut.is_settled(),
+            read_total: &|slot, kind| count_or_value(&cutter, slot, kind),
+            take_extremes: &|_| unreachable!("the sweep of a family reads no extremes"),
+            peak_window: Duration::ZERO,
+        });
+        while registry.lock().interner.prune() {}
     }
 
     /// Advances the expiry of each member, holding the locks for one chunk of members at a time.
