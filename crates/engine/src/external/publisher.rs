@@ -5,9 +5,12 @@ use super::succession::{Legacy, Succession};
 use super::{Cause, Collected, CollectedFamily, Refusal};
 use crate::Registry;
 use crate::degraded::{Condition, Part, registry_condition};
+use crate::limits::LARGE_FAMILY_SERIES;
 use crate::logging::Level;
 use crate::registry::attached::loosely_attached;
 use crate::registry::configure::configured_family_limit;
+use crate::registry::dynamic::size::FamilySize;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_kernel::locks;
@@ -31,6 +34,8 @@ struct State {
     /// When the current series were published, or `None` if they are left out.
     published_at: Option<Instant>,
     is_closed: bool,
+    /// The metrics that have had [`LARGE_FAMILY_SERIES`].
+    large_metrics: BTreeSet<String>,
     /// `Some` for a collector.
     succession: Option<Arc<Succession>>,
     /// `Some` while the collector is an [heir](super::succession).
@@ -97,6 +102,7 @@ impl Publisher {
             refusal_condition: None,
             published_at: None,
             is_closed: false,
+            large_metrics: BTreeSet::new(),
             succession: None,
             legacy: None,
         };
@@ -121,7 +127,7 @@ impl Publisher {
     }
 
     /// Like [`Publisher::publish`], but refuses the series of a metric beyond the registry's limit for
-    /// a family.
+    /// a family, and warns about a large metric as a family does.
     #[inline]
     pub(super) fn publish_limited(&self, families: &mut [CollectedFamily]) {
         self.publish_with(|registry, state| {
@@ -130,6 +136,18 @@ impl Publisher {
             refusals.extend(state.update(families));
             refusals
         });
+        for CollectedFamily { name, series, .. } in families {
+            if series.len() >= LARGE_FAMILY_SERIES
+                && let Some((true, limit)) = self.with_state(|registry, state| {
+                    (state.large_metrics.insert(name.clone()), configured_family_limit(registry))
+                })
+            {
+                let mut labels = series.iter().map(|(labels, _)| &labels[..]);
+                let mut size = FamilySize::default();
+                labels.clone().for_each(|labels| size.add(labels));
+                size.warn_if_large(name, limit, &mut labels);
+            }
+        }
     }
 
     /// Calls `update`, and reports the refusals that it returns.

@@ -188,3 +188,25 @@ fn a_metric_beyond_the_limit_keeps_the_series_that_it_had() {
     }
     assert!(problems(&engine).iter().any(|problem| problem.contains(r#"metric "lag""#)));
 }
+
+#[test]
+fn a_large_collected_metric_is_warned_about_once() {
+    let stderr = test_support::process::isolated_stderr(|| {
+        let registry = Registry::new();
+        registry.collect("queues", |series| {
+            for queue in 0..1_000 {
+                series.gauge(
+                    "depth",
+                    "Jobs.",
+                    &[("kind", "a"), ("queue", &queue.to_string())],
+                    1.0,
+                );
+            }
+        });
+        let engine = manual_engine(&registry);
+        (0..2).for_each(|_| drop(engine.refresh()));
+    });
+    let Some(stderr) = stderr else { return };
+    let warning = r#""depth" has 1000 series, and its label "queue" has the most values"#;
+    assert_eq!(stderr.matches(warning).count(), 1, "{stderr}");
+}
