@@ -21,7 +21,7 @@ pub(crate) struct OwnedSeries {
     pub(super) hold: Hold,
 }
 
-/// The reference of an [`OwnedSeries`]. It is two words, which are passed in registers.
+/// The reference of an [`OwnedSeries`]. It is three words, the size of a [`RefusedGuard`].
 #[derive(Debug)]
 pub(super) enum Hold {
     /// A `static` needs no reference.

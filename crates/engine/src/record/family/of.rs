@@ -341,8 +341,7 @@ impl<M: Element, L: Labels> FamilyOf<M, L> {
     /// creates it again, even if `remove` or `forget` was called for it after the expiry.
     ///
     /// A series can belong to several families, such as one of a scope and one that has the scope's
-    /// label as a key. Such a series stays until it has expired, or was forgotten, in each.
-    /// `remove` removes it from all of them.
+    /// label as a key. Such a series stays until it has expired, or was forgotten or removed, in each.
     ///
     /// Has no effect on a registered family, whose next use then logs a warning.
     #[track_caller]
