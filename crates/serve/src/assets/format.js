@@ -24,7 +24,8 @@ const SCALES = new Map([
  * @returns {{ size: number, suffix: string, decimals: number }}
  */
 export function scaleOf(value, unit) {
-  const [, size, suffix, decimals] = (SCALES.get(unit) ?? NUMBER).findLast(([from]) => Math.abs(value) >= from);
+  // A value that rounds up to the next scale uses it, so 999.8 µs is written as 1 ms.
+  const [, size, suffix, decimals] = (SCALES.get(unit) ?? NUMBER).findLast(([from]) => Math.abs(value) >= from * 0.9995);
   return { size, suffix, decimals };
 }
 
