@@ -221,7 +221,7 @@ fn a_sum_of_many_parts_with_a_tiny_value_does_not_fall_when_they_end() {
     let sum = || samples(&responder, "raft_size_sum ")[0]["raft_size_sum ".len()..].parse::<f64>();
     let mut previous = sum().unwrap();
     for first in 0..10 {
-        scopes.iter().skip(first).step_by(10).for_each(|scope| _ = scope.unregister());
+        scopes.iter().skip(first).step_by(10).for_each(Registry::unregister);
         for current in [sum().unwrap(), sum().unwrap()] {
             assert!(current >= previous, "fell from {previous} to {current}");
             previous = current;
