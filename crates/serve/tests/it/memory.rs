@@ -163,7 +163,7 @@ fn an_oversized_query_is_refused_before_it_allocates() {
             // One operand fits, but not all of them.
             ("work_total + (work_total + (work_total + (work_total + work_total)))", 0.2, "memory"),
             // Steps share the selected histograms, but `* 2` creates new histograms at each step.
-            ("sum(wait{key=~'key-[0-2]'} * 2)", 0.06, "memory"),
+            ("sum(wait{key=~'key-[0-4]'} * 2)", 0.06, "memory"),
             ("sum(work_total)", 0.06, "points"),
             ("work_total", 0.15, "response"),
         ] {
