@@ -305,7 +305,7 @@ impl HistogramHandle {
 
     #[inline(never)]
     fn observe_any(&self, hdr_slot: u32, value: f64) {
-        let observation = Observation::new(self.buckets(), value, 1);
+        let observation = Observation::unrounded(self.buckets(), value, 1);
         if !observation.try_apply_any(Place { slot: self.handle.cached_route(), hdr_slot }) {
             self.handle.apply(|slot| observation.updates(Place { slot, hdr_slot }, None));
         }

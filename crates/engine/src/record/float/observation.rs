@@ -31,13 +31,19 @@ impl<'a> Observation<'a> {
         Observation { buckets, value, whole: buckets.round_quickly(value), n }
     }
 
+    /// Like [`Observation::new`], for a caller that has already tried the fast path.
+    #[inline(always)]
+    pub(crate) fn unrounded(buckets: &'a ExactBuckets, value: f64, n: u64) -> Self {
+        Observation { buckets, value, whole: None, n }
+    }
+
     /// Records `duration` in seconds.
     #[inline(always)]
     pub(crate) fn of_duration(buckets: &'a ExactBuckets, duration: Duration, n: u64) -> Self {
         if let Some(nanos) = whole_nanos(duration) {
             return Observation::of_nanos(buckets, nanos, n);
         }
-        Observation { buckets, value: duration.as_secs_f64(), whole: None, n }
+        Observation::unrounded(buckets, duration.as_secs_f64(), n)
     }
 
     /// Records the reading of a timer, in seconds.
@@ -48,10 +54,12 @@ impl<'a> Observation<'a> {
         Observation { buckets, value, whole, n }
     }
 
-    #[inline]
+    #[inline(always)]
     fn rounded(&self) -> Option<Rounded> {
-        let quick = self.whole.map(|whole| Rounded { whole, is_exact: true });
-        quick.or_else(|| self.buckets.round(self.value))
+        match self.whole {
+            Some(whole) => Some(Rounded { whole, is_exact: true }),
+            None => self.buckets.round(self.value),
+        }
     }
 
     /// Whether the HDR buckets can hold the value.
@@ -102,14 +110,15 @@ impl<'a> Observation<'a> {
         self.whole.is_some_and(|whole| try_record(hdr_slot, whole, self.n))
     }
 
-    /// Like [`Change::try_apply`], for any value.
-    #[inline(never)]
+    /// Like [`Change::try_apply`], for any value. Call this from a function that is not inlined.
+    #[inline(always)]
     pub(crate) fn try_apply_any(self, place: Place) -> bool {
-        FastAccess::try_enter().is_some_and(|access| self.try_apply_any_in(&access, place))
+        let Some(access) = FastAccess::try_enter() else { return false };
+        self.try_apply_any_in(&access, place)
     }
 
     /// Like [`Change::try_apply_in`], for any value.
-    #[inline(never)]
+    #[inline(always)]
     fn try_apply_any_in(self, access: &FastAccess, place: Place) -> bool {
         let (count, rest) = self.count_and_rest(place);
         let is_counted = self.n > 0 && access.admits_scalar(place.slot) && access.try_apply(count);
@@ -132,16 +141,24 @@ impl Change for Observation<'_> {
 
     #[inline(always)]
     fn try_apply_in(&self, access: &FastAccess, place: Place) -> bool {
+        #[inline(never)]
+        fn any(observation: Observation<'_>, access: &FastAccess, place: Place) -> bool {
+            observation.try_apply_any_in(access, place)
+        }
         let record = |value| Update::Record { slot: place.hdr_slot, value, n: self.n };
         // A lease that has ended invalidates only the first slot.
         self.whole
             .is_some_and(|it| access.admits_scalar(place.slot) && access.try_apply(record(it)))
-            || self.try_apply_any_in(access, place)
+            || any(*self, access, place)
     }
 
     #[inline(always)]
     fn try_apply(&self, place: Place) -> bool {
-        self.try_record_whole(place.hdr_slot) || self.try_apply_any(place)
+        #[inline(never)]
+        fn any(observation: Observation<'_>, place: Place) -> bool {
+            observation.try_apply_any(place)
+        }
+        self.try_record_whole(place.hdr_slot) || any(*self, place)
     }
 }
 
