@@ -5,10 +5,10 @@
 use super::series::{HDR_PRECISION, Series};
 use crate::Unit;
 use crate::registry::allocation::NO_HDR_SLOT;
-use std::collections::HashMap;
 use std::sync::atomic::Ordering;
 use tachometer_kernel::record::Update;
 use tachometer_model::definition::shape_of;
+use tachometer_support::map::Map;
 
 /// The HDR buckets of values that have not been [added](super::HistogramHandle::add_buckets) to the
 /// shared histogram yet.
@@ -17,9 +17,9 @@ use tachometer_model::definition::shape_of;
 /// the histogram.
 #[derive(Debug, Default)]
 pub struct LocalHdrBuckets {
-    /// Keyed by the exported bucket and the ordinal of the HDR bucket, so that the values of one
-    /// entry are on the same side of each bound.
-    buckets: HashMap<(usize, usize), Bucket, foldhash::fast::FixedState>,
+    /// Keyed by the sum of the exported bucket and the ordinal of the HDR bucket. Both rise with the
+    /// value, so the values of one entry agree in both, and are on the same side of each bound.
+    buckets: Map<u64, Bucket>,
     /// The number of values in each exported bucket. Missing trailing counts are zero.
     counts: Vec<u64>,
 }
@@ -37,7 +37,7 @@ impl LocalHdrBuckets {
     pub fn observe(&mut self, series: &Series, index: usize, value: f64) {
         // Relaxed: the flush loads the slot again.
         if series.hdr_slot.load(Ordering::Relaxed) != NO_HDR_SLOT
-            && let Some(rounded) = series.metric.buckets.round(value)
+            && let Some(rounded) = series.metric.buckets.round_in(index, value)
         {
             self.add(index, rounded.whole);
         }
@@ -48,7 +48,7 @@ impl LocalHdrBuckets {
             self.counts.resize(index + 1, 0);
         }
         self.counts[index] += 1;
-        let bucket = self.buckets.entry((index, shape_of(HDR_PRECISION).ordinal(value)));
+        let bucket = self.buckets.entry((index + shape_of(HDR_PRECISION).ordinal(value)) as u64);
         let bucket = bucket.or_insert(Bucket { min: value, max: value, count: 0 });
         bucket.min = bucket.min.min(value);
         bucket.max = bucket.max.max(value);

@@ -106,13 +106,18 @@ impl ExactBuckets {
     /// there is none within [`MAX_ROUNDING`].
     #[inline(always)]
     pub(crate) fn round(&self, value: f64) -> Option<Rounded> {
+        self.round_in(self.bounds.bucket(value), value)
+    }
+
+    /// Like [`ExactBuckets::round`], for a value whose `bucket` is known.
+    #[inline(always)]
+    pub(crate) fn round_in(&self, bucket: usize, value: f64) -> Option<Rounded> {
         let exact = value * self.scale;
         let mut whole = round(exact)?;
         // So large a product is rounded, which would give a sum of integers a fraction.
         if whole >> f64::MANTISSA_DIGITS != 0 && value.fract() == 0.0 {
             whole = value as u64 * self.unit.divisor();
         }
-        let bucket = self.bounds.bucket(value);
         let &[start, end] = self.starts.get(bucket..)?.first_chunk()?;
         if !(start..end).contains(&whole) {
             whole = round_into(exact, whole, start, end)?;
