@@ -48,6 +48,12 @@ impl ReceivedBounds {
     }
 }
 
+/// Returns `bounds`, which other processes have sent, as buckets. Returns `None` if they are invalid,
+/// or if too many lists are already stored.
+pub fn received(bounds: &[f64]) -> Option<Buckets> {
+    ReceivedBounds::new(bounds).map(ReceivedBounds::buckets)
+}
+
 /// Returns the union of the bounds of `current` and `additional`. Returns `None` if `additional`
 /// adds nothing, if the union is not a valid list of bounds, or if too many lists are already
 /// stored.
@@ -59,5 +65,5 @@ pub fn union_if_larger(current: Buckets, additional: Buckets, unit: Unit) -> Opt
     merged.sort_by(f64::total_cmp);
     merged.dedup();
     let has_grown = merged.len() > current.bounds(unit).len();
-    if has_grown { ReceivedBounds::new(&merged).map(ReceivedBounds::buckets) } else { None }
+    if has_grown { received(&merged) } else { None }
 }

@@ -20,7 +20,7 @@
 use super::registration::Flag;
 use super::series_labels::SeriesLabels;
 use super::{MetricFamily, Registration, Registry, Tables, checked_labels};
-use crate::{Buckets, Definition, Error, HistogramSnapshot, Kind};
+use crate::{Definition, Error, Kind};
 use std::borrow::Cow;
 use std::sync::Arc;
 use tachometer_kernel::locks;
@@ -28,7 +28,6 @@ use tachometer_model::bounds;
 use tachometer_model::definition::{DefinitionExt as _, as_exported, is_counter, widened};
 use tachometer_model::external::ExternalSeries;
 use tachometer_model::layout::{Labels, ValueSource};
-use tachometer_model::snapshot::histogram::HistogramExt as _;
 use tachometer_model::summary::settings_of;
 
 /// An external series to be added to a registry.
@@ -315,9 +314,7 @@ impl Tables {
             return None;
         }
         // Lists of bounds are never freed, so this one counts towards the limit on received lists.
-        let mut carrier = HistogramSnapshot::empty_of(&family.definition);
-        carrier.set_exported_bounds(&shared);
-        let buckets = Some(carrier.exported_bounds()).filter(|it| *it != Buckets::Auto)?;
+        let buckets = bounds::received(&shared)?;
         Some(Arc::new(Definition { buckets, ..widened(&family.definition) }))
     }
 
