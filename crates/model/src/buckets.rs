@@ -2,7 +2,7 @@
 
 use crate::Unit;
 use crate::summary::SummarySettings;
-use tachometer_support::map::{Map, new_map};
+use std::collections::BTreeMap;
 use tachometer_support::sync::ForkLock;
 
 /// The `le` bounds that a histogram exports, in the exported unit and in ascending order. `+Inf` is
@@ -82,7 +82,7 @@ impl Buckets {
     ///
     /// Each distinct list is stored once and never freed.
     pub fn computed(bounds: &[f64]) -> Buckets {
-        static LISTS: ForkLock<Map<Vec<u64>, &'static [f64]>> = ForkLock::new(new_map());
+        static LISTS: ForkLock<BTreeMap<Vec<u64>, &'static [f64]>> = ForkLock::new(BTreeMap::new());
         let bits = bounds.iter().map(|bound| bound.to_bits()).collect();
         let mut lists = LISTS.lock();
         Buckets::Fixed(lists.entry(bits).or_insert_with(|| bounds.to_vec().leak()))
