@@ -4,7 +4,7 @@
 //! Each of these modules depends only on those before it in the list: `platform`, [`sync`],
 //! [`histogram`], `storage`, `buffer`, `staging`, `roster`, `ref_table`, `shard`, `shared`,
 //! [`sizes`], `domain`, [`bell`], [`record`], [`slots`], [`census`], [`refs`], [`cohorts`],
-//! [`table`], [`cut`], [`locks`].
+//! [`table`], [`refusals`], [`cut`], [`locks`].
 //! Under `--cfg tachometer_loom` the atomics are loom's, and `loom-tests` explores this code.
 //!
 //! # Terms
@@ -127,6 +127,7 @@ pub mod publish;
 pub mod record;
 mod ref_table;
 pub mod refs;
+pub mod refusals;
 mod retired;
 pub mod ring;
 mod roster;

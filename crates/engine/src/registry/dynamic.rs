@@ -5,8 +5,9 @@
 //! [`sweep`] removes idle members during each snapshot, and [`remove`] removes members on request.
 //!
 //! Label values beyond the family's limit are counted in [`overflow`] series, or refused. A flag
-//! marks the family as full, so that even a flood of new label values takes no lock. The exception
-//! is a family of gauges that [may share series](DynamicFamily::expect_shared_series).
+//! marks the family as full, so that even a flood of new label values takes no lock. The exceptions
+//! are a family of gauges that [may share series](DynamicFamily::expect_shared_series), and a gauge
+//! that is refused [while its series is created](DynamicFamily::find_after_refusal).
 
 mod acquire;
 mod aliases;
@@ -15,10 +16,8 @@ mod by_label;
 mod derived;
 mod encoding;
 mod format;
-mod hash_cells;
 mod insert;
 pub(crate) mod key;
-mod lost_changes;
 mod overflow;
 mod refused_guards;
 mod register;

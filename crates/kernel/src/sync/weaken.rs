@@ -166,6 +166,24 @@ pub enum Site {
     ForkOpen,
     /// The release by which a comparison of the clocks publishes its time after its lead.
     ComparedAt,
+    /// The fence between recording a refused update and looking for its series again.
+    RefusalFence,
+    /// Leaving the count alone when a refused guard ends that a clearing has forgotten.
+    RefusalUncount,
+    /// The mark that tells a refusal that its series is being created.
+    CreationMark,
+    /// The fence between storing that mark and reading the records of refusals.
+    CreationFence,
+    /// The release and acquire by which clearing that mark publishes the series.
+    CreationEnd,
+    /// Keeping a refused addition that has made a series NaN from cancelling a later one.
+    SpoiledChange,
+    /// Keeping a refused guard from subtracting from a series that was created after a clearing.
+    HeirGeneration,
+    /// Keeping a refused guard from subtracting from the second series of its life.
+    HeirTickets,
+    /// Noting that the heir of a live guard may have been pruned.
+    HeirPruned,
 }
 
 #[cfg(tachometer_loom)]

@@ -9,7 +9,7 @@ use crate::record::target::{Change, Storage};
 use crate::registry::allocation::is_float;
 use crate::registry::dynamic::key::Packed;
 use crate::registry::dynamic::{
-    DynamicFamily, Format, Purpose, RefusedGuard, SeriesReservation, may_add_series,
+    DynamicFamily, Format, Purpose, RefusedGuard, SeriesReservation, hash_of, may_add_series,
 };
 use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::Arc;
@@ -79,7 +79,12 @@ impl SeriesTable {
             }
             let purpose = change.purpose();
             if let Some(place) = family.place_for_update(&access, hash, values, purpose) {
-                return change.apply_in(&access, place);
+                change.apply_in(&access, place);
+                drop(access);
+                if family.is_plain_overflow(place.slot) {
+                    family.find_after_refusal(hash, values, format, purpose);
+                }
+                return;
             }
             if family.has_ended() {
                 return;
@@ -93,7 +98,11 @@ impl SeriesTable {
             let Some(guard) = family.get_or_overflow(values, format, purpose) else { return };
             family.export_pending_overflow();
             if family.is_overflow(&guard) {
-                return change.apply_slowly(guard.place());
+                change.apply_slowly(guard.place());
+                if family.is_plain_overflow(guard.place().slot) {
+                    family.find_after_refusal(hash, values, format, purpose);
+                }
+                return;
             }
             if matches!(purpose, Purpose::Set(_)) {
                 // The gauge was set under the lock that a removal takes.
@@ -125,7 +134,12 @@ impl SeriesTable {
             guard
         });
         // The handles of refused gauges must not read each other's values.
-        let guard = guard.filter(|guard| !(family.refuses(purpose) && family.is_overflow(guard)));
+        let guard = match guard {
+            Some(guard) if family.refuses(purpose) && family.is_overflow(&guard) => {
+                family.find_after_refusal(hash_of(values), values, format, purpose)
+            }
+            guard => guard,
+        };
         FoundSeries { guard, buckets: self.buckets, is_rejected: family.is_rejected() }
     }
 
@@ -134,10 +148,45 @@ impl SeriesTable {
     #[inline(never)]
     pub(super) fn own(&self, hash: u64, values: &[Packed<'_>], format: Format<'_>) -> OwnedSeries {
         let family = &*self.family;
-        let guard = family.acquire_slowly(hash, values, format, Purpose::Reference);
+        let mut guard = family.acquire_slowly(hash, values, format, Purpose::Reference);
         if family.refuses(Purpose::Reference) && family.is_overflow(&guard) {
-            return OwnedSeries::refused(RefusedGuard::new(&self.family, hash));
+            let refused = RefusedGuard::new(&self.family, hash);
+            match family.find_after_refusal(hash, values, format, Purpose::Reference) {
+                Some(series) => guard = series,
+                None => return OwnedSeries::refused(refused),
+            }
         }
         OwnedSeries::new(guard.place(), self.storage(), Some(&guard))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{FamilyOf, Gauge, Registry};
+
+    /// Threads rarely meet like this, so the test takes the last step of each refusal itself.
+    #[test]
+    fn a_refusal_finds_a_series_that_was_created_meanwhile_and_creates_none() {
+        let registry = Registry::new();
+        let lag = registry.metric("lag", "Help.").keys(["id"]).limit(1);
+        let lag: FamilyOf<Gauge, String> = lag.family_of().unwrap();
+        let values = [Packed::text("late")];
+        let find = |purpose| {
+            lag.dynamic().find_after_refusal(hash_of(&values), &values, None, purpose).is_some()
+        };
+        let (set, add) = (Purpose::Set(5f64.to_bits()), Purpose::Add(1f64.to_bits()));
+        for id in ["first", "refused"] {
+            lag.at(id).set(0.0);
+        }
+        lag.remove("first");
+        // A series outside the family makes each refusal look under the lock.
+        registry.metric("lag", "Help.").label("id", "outside").gauge().unwrap();
+        assert_eq!([set, add, Purpose::Handle, Purpose::Reference].map(find), [false; 4]);
+
+        let late = lag.handle("late");
+        assert!(find(Purpose::Handle) && find(Purpose::Reference) && late.value() == 0.0);
+        assert!(find(set) && late.value() == 5.0);
+        assert!(find(add) && late.value().is_nan());
     }
 }

@@ -87,7 +87,7 @@ impl DynamicFamily {
                 rest /= size;
             }
             if self.are_valid(&values) {
-                self.get_or_insert(&values, &[], Purpose::Update);
+                self.get_or_insert(&values, &[], Purpose::Update, /* may_create */ true);
             }
         }
     }

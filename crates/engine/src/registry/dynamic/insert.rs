@@ -85,15 +85,26 @@ impl DynamicFamily {
         format: Format<'_>,
         purpose: Purpose,
     ) -> Option<SlotGuard> {
+        self.get_under_lock(values, format, purpose, /* may_create */ true)
+    }
+
+    /// Like [`Self::get_or_create`]. Unless `may_create` is set, it only finds or adopts a series.
+    pub(super) fn get_under_lock(
+        &self,
+        values: &[Packed<'_>],
+        format: Format<'_>,
+        purpose: Purpose,
+        may_create: bool,
+    ) -> Option<SlotGuard> {
         if !self.are_valid(values) {
             return None;
         }
-        if let Some(guard) = self.get_or_insert(values, &[], purpose) {
+        if let Some(guard) = self.get_or_insert(values, &[], purpose, may_create) {
             return Some(guard);
         }
         with_texts(format.filter(|_| self.has_digests())?, |texts| {
             let are_valid = texts.iter().all(|text| text.len() <= MAX_LABEL_VALUE_BYTES);
-            are_valid.then(|| self.get_or_insert(values, texts, purpose))?
+            are_valid.then(|| self.get_or_insert(values, texts, purpose, may_create))?
         })
     }
 
@@ -117,8 +128,8 @@ impl DynamicFamily {
     }
 
     /// Returns the member for `values`. If the member exists, a pending expiry is cancelled.
-    /// Otherwise it is created if the family has capacity. Returns `None` if the member cannot be
-    /// created.
+    /// Otherwise it is created if the family has capacity, and if its series exists or `may_create`
+    /// is set. Returns `None` if the member cannot be created.
     ///
     /// Creating a member whose key has digests needs the `texts` of its values.
     pub(super) fn get_or_insert(
@@ -126,6 +137,7 @@ impl DynamicFamily {
         values: &[Packed<'_>],
         texts: &[String],
         purpose: Purpose,
+        may_create: bool,
     ) -> Option<SlotGuard> {
         let creates_handle = matches!(purpose, Purpose::Handle | Purpose::OwningHandle);
         let set_gauge = |guard: &SlotGuard| {
@@ -183,10 +195,10 @@ impl DynamicFamily {
         if existing.is_some_and(|series| self.add_alias(&mut members, series, values)) {
             drop((members, tables, slots));
             self.log_alias(texts);
-            return self.get_or_insert(values, texts, purpose);
+            return self.get_or_insert(values, texts, purpose, may_create);
         }
         let is_adopted = existing.is_some();
-        if !is_adopted && self.has_lost_changes(hash, purpose) {
+        if !is_adopted && (!may_create || self.has_lost_changes(hash, purpose)) {
             return None;
         }
         let has_room_for_key = members.has_room_for_key(self.limit());
@@ -224,11 +236,9 @@ impl DynamicFamily {
         // Clear the flag, which may still be set from a time when the process had no free slots.
         self.is_full.store(false, Ordering::Relaxed);
         // Refused changes do not keep a handle or a guard from its series, which may be set later.
-        if !is_adopted {
-            self.pass_refusals_to(hash, &guard);
-            if self.may_share_gauges.load(Ordering::Relaxed) {
-                tables.families[self.name()].pass_refusals_to(guard.registration(), Some(self));
-            }
+        let creation = if is_adopted { None } else { self.pass_refusals_to(hash, &guard) };
+        if !is_adopted && self.may_share_gauges.load(Ordering::Relaxed) {
+            tables.families[self.name()].pass_refusals_to(guard.registration(), Some(self));
         }
         set_gauge(&guard);
         let (registration, _) = guard.series();
@@ -260,6 +270,7 @@ impl DynamicFamily {
         });
         member.position.set(members.states.len());
         self.table.insert(member.clone());
+        drop(creation);
 
         members.push(MemberState {
             member,

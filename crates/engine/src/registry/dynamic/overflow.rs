@@ -18,29 +18,33 @@
 //! [refused guards](super::refused_guards) are dropped, or the gauge is set.
 
 use super::bloom_filter::BloomFilter;
-use super::format::{Format, with_texts};
+use super::format::{Format, may_add_series, with_texts};
 use super::insert::{Purpose, new_series};
 use super::key::{Field, Packed, is_key, key_of};
-use super::lost_changes::LostChanges;
-use super::refused_guards::RefusedGuards;
 use super::{DynamicFamily, MemberList, MemberState, hash_of};
 use crate::Kind;
 use crate::limits::{DEFAULT_FAMILY_LIMIT, MAX_LABEL_VALUE_BYTES, MAX_LABELS, MAX_OVERFLOW_SERIES};
 use crate::options::Encoding;
 use crate::registry::allocation::Allocation;
-use crate::registry::registration::Flag;
+use crate::registry::pruning::Pruning;
+use crate::registry::registration::{Flag, Registration};
 use crate::registry::series_labels::SeriesLabels;
 use crate::registry::{RegistryInner, SlotGuard, Tables};
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
 use tachometer_kernel::cut::Cutter;
-use tachometer_kernel::record::{Access, GaugeChange, Update, apply};
+use tachometer_kernel::record::Access;
+use tachometer_kernel::refusals::{Creation, Refusals, make_unknown};
+use tachometer_kernel::sync::reentrancy::lock;
 use tachometer_kernel::table::{Hashed, Table};
 use tachometer_kernel::{Statistic, locks};
 
 const _: () = assert!(MAX_LABELS <= u32::BITS as usize, "the kept labels are the bits of a word");
+
+/// The number of heirs of refused guards that are kept without looking for those whose series has gone.
+const MIN_HEIRS_TO_PRUNE: usize = 1_024;
 
 /// The state of a family that has overflowed.
 #[derive(Debug)]
@@ -53,9 +57,8 @@ pub(super) struct Overflowed {
     /// For up-down counters, the hashes of the label values that have overflowed.
     hashes: Option<BloomFilter>,
     /// For gauges.
-    lost_changes: Option<LostChanges>,
-    /// For gauges.
-    refused_guards: Option<RefusedGuards>,
+    refusals: Option<Refusals<Registration>>,
+    heir_pruning: Mutex<Pruning<MIN_HEIRS_TO_PRUNE>>,
 }
 
 #[derive(Debug)]
@@ -77,11 +80,6 @@ impl Hashed for OverflowSeries {
 pub(super) fn enum_labels(encodings: &[Encoding]) -> u32 {
     let is_enum = |encoding: &Encoding| u32::from(encoding.has_few_values());
     encodings.iter().rev().fold(0, |labels, encoding| labels << 1 | is_enum(encoding))
-}
-
-fn make_unknown(gauge: &SlotGuard) {
-    let change = GaugeChange::Set(f64::NAN.to_bits());
-    apply(Update::Gauge { slot: gauge.slot() as u32, change });
 }
 
 impl DynamicFamily {
@@ -108,51 +106,74 @@ impl DynamicFamily {
     pub(super) fn has_lost_changes(&self, hash: u64, purpose: Purpose) -> bool {
         match purpose {
             Purpose::Add(_) => self.is_unknown(hash),
-            Purpose::Reference => self.has_refused_guards(hash),
+            Purpose::Reference => self.refusals().is_some_and(|it| it.guards.contains(hash)),
             _ => false,
         }
     }
 
     /// Whether the gauge with `hash`, which has no series, may differ from zero.
     fn is_unknown(&self, hash: u64) -> bool {
-        self.lost_changes().is_some_and(|changes| !changes.is_settled(hash))
-            || self.has_refused_guards(hash)
+        self.refusals().is_some_and(|refusals| refusals.is_unknown(hash))
     }
 
     /// Makes the new `series` of the label values with `hash` NaN if it lacks refused updates, and
-    /// gives it their guards. The caller holds the registry's lock.
-    pub(super) fn pass_refusals_to(&self, hash: u64, series: &SlotGuard) {
-        if self.is_unknown(hash) {
-            make_unknown(series);
-            // These changes end with the series, so they must not cancel those after its removal.
-            if let Some(changes) = self.lost_changes().filter(|it| !it.is_settled(hash)) {
-                changes.give_up(hash);
-            }
-            self.refused_guards().inspect(|guards| guards.hand_over(hash, series));
-        }
+    /// gives it their guards. The caller holds the registry's lock, and keeps the result until
+    /// lookups find the series.
+    #[must_use]
+    pub(super) fn pass_refusals_to(&self, hash: u64, series: &SlotGuard) -> Option<Creation<'_>> {
+        let Overflowed { refusals, heir_pruning, .. } = self.overflowed.get()?;
+        let refusals = refusals.as_ref()?;
+        lock(heir_pruning).run_if_due(refusals.guards.heir_count(), || refusals.guards.prune());
+        Some(refusals.pass_to(hash, series.series().0, series.slot() as u32))
     }
 
     /// Like [`Self::pass_refusals_to`], for a `series` that something else has created.
     pub(in crate::registry) fn pass_refusals_to_shared(&self, series: &SlotGuard) {
         let (_, labels) = series.series();
         if !self.has_digests() {
-            self.with_values_of(labels, |values| self.pass_refusals_to(hash_of(values), series));
+            // The mark is not needed, because `may_share_gauges` sends each refusal to the lock.
+            self.with_values_of(labels, |values| {
+                _ = self.pass_refusals_to(hash_of(values), series)
+            });
         } else if self.overflowed.get().is_some() && self.texts_of(labels).is_some() {
             // The key cannot be computed from the labels, so it may be any that was refused.
-            make_unknown(series);
+            make_unknown(series.slot() as u32);
         }
     }
 
-    pub(super) fn refused_guards(&self) -> Option<&RefusedGuards> {
-        self.overflowed.get()?.refused_guards.as_ref()
+    pub(super) fn refusals(&self) -> Option<&Refusals<Registration>> {
+        self.overflowed.get()?.refusals.as_ref()
     }
 
-    fn has_refused_guards(&self, hash: u64) -> bool {
-        self.refused_guards().is_some_and(|guards| guards.contains(hash))
+    /// Completes the refusal of a gauge's `values`, after it was recorded. If another thread has
+    /// created their series meanwhile, it may have missed the record. This then returns the series,
+    /// which it sets or makes NaN if `purpose` is a change.
+    pub(crate) fn find_after_refusal(
+        &self,
+        hash: u64,
+        values: &[Packed<'_>],
+        format: Format<'_>,
+        purpose: Purpose,
+    ) -> Option<SlotGuard> {
+        let refusals = self.refusals()?;
+        // Relaxed: another creator stores the flag before the fence of its `pass_refusals_to`.
+        let may_exist = || {
+            self.may_share_gauges.load(Ordering::Relaxed)
+                || self.get(&Access::enter(), hash, values).is_some()
+        };
+        if !refusals.may_have_missed(hash, may_exist) || !may_add_series() {
+            return None;
+        }
+        let series = self.get_under_lock(values, format, purpose, /* may_create */ false)?;
+        if let Purpose::Add(_) = purpose {
+            refusals.spoil(hash, series.slot() as u32);
+        }
+        Some(series)
     }
 
-    pub(super) fn lost_changes(&self) -> Option<&LostChanges> {
-        self.overflowed.get()?.lost_changes.as_ref()
+    /// Whether `slot` is that of the plain overflow series, which takes the refused updates.
+    pub(crate) fn is_plain_overflow(&self, slot: u32) -> bool {
+        slot as usize == self.overflow.slot()
     }
 
     /// Returns `values` with an empty text in place of each label that is not kept. Returns `None`
@@ -312,8 +333,8 @@ impl DynamicFamily {
                 series: Table::new(),
                 len: AtomicUsize::new(0),
                 hashes: needs_balancing.then(|| BloomFilter::new(capacity)),
-                lost_changes: is_gauge.then(|| LostChanges::new(capacity)),
-                refused_guards: is_gauge.then(|| RefusedGuards::new(capacity)),
+                refusals: is_gauge.then(|| Refusals::new(capacity)),
+                heir_pruning: Mutex::default(),
             })
         })
     }
@@ -330,8 +351,8 @@ impl DynamicFamily {
             self.has_refused.store(true, Ordering::Relaxed);
             self.scope.request_sweep();
         }
-        let Some(Overflowed { hashes, lost_changes, .. }) = self.overflowed.get() else { return };
-        match (hashes, lost_changes, purpose) {
+        let Some(Overflowed { hashes, refusals, .. }) = self.overflowed.get() else { return };
+        match (hashes, refusals.as_ref().map(|it| &it.changes), purpose) {
             (Some(hashes), _, _) => hashes.insert(hash),
             (_, Some(changes), Purpose::Add(bits)) => changes.add(hash, f64::from_bits(bits)),
             // Setting zero changes nothing, unless this or another family has refused more.

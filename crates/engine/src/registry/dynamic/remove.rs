@@ -184,8 +184,7 @@ impl DynamicFamily {
         let mut members = self.lock();
         self.is_full.store(false, Ordering::Relaxed);
         self.count_removal(ALL_MEMBERS);
-        self.lost_changes().inspect(|changes| changes.clear());
-        self.refused_guards().inspect(|guards| guards.clear());
+        self.refusals().inspect(|refusals| refusals.clear());
         let states = std::mem::take(&mut members.states);
         members.by_label = None;
         for entry in &states {

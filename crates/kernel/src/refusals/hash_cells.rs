@@ -1,8 +1,8 @@
 //! A fixed number of words, which the label values that a full family has refused share by hash.
 
-use std::sync::atomic::AtomicU64;
+use crate::sync::AtomicU64;
 
-const MIN_CELLS: usize = 8_192;
+const MIN_CELLS: usize = if cfg!(tachometer_loom) { 1 } else { 8_192 };
 
 #[derive(Debug)]
 pub(super) struct HashCells(Box<[AtomicU64]>);
