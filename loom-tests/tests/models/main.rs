@@ -21,6 +21,7 @@ mod operations;
 mod probe;
 mod publish;
 mod refs;
+mod refusals;
 mod ring;
 mod running;
 mod shards;
