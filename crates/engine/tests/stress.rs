@@ -11,6 +11,7 @@
 //! - A forked child finds no lock held, and `fork` waits for no callback (`forking`).
 //! - Large groups keep snapshots complete (`large_groups`).
 //! - Owned timers and operations outlive their handles and threads (`owned`).
+//! - A guard that a full family refuses leaves no wrong number in its gauge (`refused_guards`).
 //! - Float metrics, reads through handles, and series that are registered again have exact totals
 //!   (`totals`).
 //!
@@ -29,6 +30,8 @@ mod forking;
 mod large_groups;
 #[path = "stress/owned.rs"]
 mod owned;
+#[path = "stress/refused_guards.rs"]
+mod refused_guards;
 #[path = "stress/totals.rs"]
 mod totals;
 
