@@ -90,6 +90,8 @@
 //! A wait includes any time in which the runtime is blocked, just as a request that a blocked runtime has
 //! not yet read is not seen at all. A [canary](crate::canary) detects such a runtime. A timeout (408, 504 or a
 //! drop at the `grpc-timeout`) does count if a last poll of the body finds that the client's data was there.
+//! Data that arrives just as the timeout passes looks the same. A blocked runtime is not detected
+//! in this way if the upload has broken off, or if another task reads the body.
 //!
 //! A gRPC client that has sent a message may be waiting for an answer with its input open. Such a call
 //! can be overdue, and its timeouts count. It is left out only if it is dropped while the handler itself

@@ -185,7 +185,7 @@ macro_rules! timer_methods {
 /// The series of a lookup is created when the timer starts. If the application removes the series
 /// before the timer stops, the series stays removed and nothing is recorded. If the series expires
 /// instead, the timer creates it again. A family keeps a record of only its latest removals, so after
-/// 1,024 of them an expired series is treated as removed, with a warning.
+/// 1,024 later ones the timer also creates a removed series again. That series can then expire.
 ///
 /// ```
 /// use tachometer::Timing;

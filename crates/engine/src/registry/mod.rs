@@ -110,7 +110,8 @@ use tachometer_model::labels::Labels;
 /// Registering locks and allocates, so keep the handle. Registering the same definition with the
 /// same labels again returns the same series, except that a scope
 /// cannot give a gauge two callbacks. Giving a name
-/// a second definition is an error, unless only the help text differs. Dropping a handle does not remove
+/// a second definition is an error, unless only the help text differs, in which case the first text
+/// is exported. Dropping a handle does not remove
 /// its series, unless it is from [`FamilyOf::member`](crate::FamilyOf::member) or its family lets series
 /// expire.
 ///

@@ -95,6 +95,10 @@ impl Registry {
     /// in a family that has not been dropped, unless the handle comes from a family or from a registry
     /// without labels.
     ///
+    /// `Operations`, peak gauges in a struct, and the adapters share their state between scopes
+    /// with equal labels, because those scopes export the same series. That state and its series
+    /// end with the last scope that uses them.
+    ///
     /// A view without labels cannot be unregistered. On such a view, this method only logs a
     /// warning.
     ///

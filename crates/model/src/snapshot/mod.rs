@@ -123,6 +123,9 @@ impl Snapshot {
     /// requested inside a group. [`Snapshot::moving_shards`] counts such threads, and
     /// [`Snapshot::stragglers`] names them. An incomplete snapshot still has every finished update,
     /// but it may have part of an unfinished one, so values may disagree.
+    ///
+    /// Later snapshots do not wait again for a thread that is still blocked, and idle series
+    /// normally continue to expire in the meantime.
     pub fn is_complete(&self) -> bool {
         self.header.straggler_count == 0
     }
@@ -137,6 +140,8 @@ impl Snapshot {
     /// A result of zero requires a moment when no group was open. The engine waits for such a
     /// moment for up to its `cut_timeout`, and may not find one if some thread is nearly always
     /// inside a group. To avoid the problem, send messages after closing the group.
+    ///
+    /// The engine makes at most 64 attempts to find such a moment.
     pub fn deferred_groups(&self) -> usize {
         self.header.deferred
     }

@@ -35,6 +35,11 @@ pub struct SeriesView<'a> {
     /// - a sum that includes any of these
     ///
     /// Updates from before the first engine started count from its start.
+    ///
+    /// The history may have older samples of a series without a start time, as after a restart. If
+    /// the series' first value is above them, PromQL counts the difference as an increase. If it is
+    /// below them, PromQL counts no increase, because treating the fall as a reset would count the
+    /// whole earlier total.
     pub created: Duration,
     pub(crate) extremes: Option<Extremes>,
     pub(crate) exemplars: &'a [Exemplar],

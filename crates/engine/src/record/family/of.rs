@@ -54,15 +54,40 @@ use std::time::Duration;
 /// decrement in the new one. If the new series falls below zero, the engine moves the missing
 /// increments to it before the next complete snapshot.
 ///
-/// A gauge whose changes were dropped has no series, or is NaN, until its value is known again.
-///
 /// A family has up to 1,000 overflow series that keep labels. Further combinations share one that
-/// keeps none. A label that is an `Option` of an enum is not kept.
+/// keeps none. An `Option` of an enum or a boolean is kept too.
 ///
 /// Label values with the same text share a series, and expire or are removed together. If they have
 /// the same type but hash differently, each counts towards the limit, and a warning is logged. If
 /// one name is registered with several types of labels, updates beyond the limit format their
 /// labels and take a lock.
+///
+/// # Gauges in a full family
+///
+/// A gauge whose changes were dropped would be wrong by their sum. Further changes therefore create
+/// no series until the dropped whole numbers add up to zero, the gauge is set, or the family is
+/// cleared. A series that a handle, a guard or another family creates before then is NaN until it
+/// is set. Dropped changes are remembered in a fixed table, by hash, so a flood of gauges that
+/// never return to zero can affect an unrelated new gauge in the same way.
+///
+/// If a guard's amount was dropped, further guards create no series until that gauge's guards have
+/// ended, the gauge is set, or the family is cleared. A value that is set is taken to include those
+/// guards, so each subtracts its amount from the first series that was created during its life.
+/// After more than 1,024 such series, the family may have forgotten which was the first, and an old
+/// guard then makes its gauge NaN instead.
+///
+/// A full family still updates a gauge that another family or a handle has created, because that
+/// gauge would otherwise keep an old value. To look for it, the family takes a lock twice for each
+/// update that it drops. It does so only if the metric is also registered with other constant label
+/// names, or outside any family.
+///
+/// If another thread creates a gauge's series just as an update is dropped, the update waits for
+/// that series. A guard, a `set` or a handle then uses the series. An `inc`, `dec` or `add` makes
+/// it NaN, because its creator may or may not have seen the dropped change.
+///
+/// The hash of a label such as a `Displayed` cannot be computed from its text. Once a family with
+/// such a label has been full, every gauge with the same label names that is created elsewhere
+/// therefore starts as NaN, and guards whose amounts were dropped do not subtract from it.
 ///
 /// # Removing series
 ///
@@ -221,6 +246,11 @@ impl<M: Element, L: Labels> FamilyOf<M, L> {
     /// created before the removal, the series continues from its previous value. After the
     /// removal, it starts from zero. Updates through [`at`](Self::at) also keep the series
     /// alive, but only until the first snapshot without a new update.
+    ///
+    /// If no engine is running, later calls of `member` and `forget` on the family do the removals,
+    /// and may wait a millisecond for other threads. They work in batches, because each batch must
+    /// synchronize with all recording threads. A few hundred unused series, or about a third of a
+    /// large family, can therefore be waiting at any time.
     pub fn member(&self, values: L::Values<'_>) -> M {
         self.inner.handle(Values::<L, _>::new(values), Purpose::OwningHandle)
     }

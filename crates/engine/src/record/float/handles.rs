@@ -59,6 +59,10 @@ macro_rules! float_handle {
 /// 0 and 1. They cannot hold a value that is negative or NaN, that is above 9.2 × 10⁹ (9.2 × 10¹⁸ with
 /// whole units), or that would change by more than 0.2 % when rounded.
 ///
+/// Each value is recorded once, in the same storage as for any other histogram. A value takes a
+/// little longer if it is negative or has more than nine decimal places, because it is then not a
+/// whole number of billionths that the HDR buckets can hold.
+///
 /// ```
 /// let registry = tachometer::Registry::new();
 /// let scores = registry.metric("peer_score", "Scores of peers.").float_histogram(&[-10.0, 0.0, 1.0])?;
