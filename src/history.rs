@@ -85,6 +85,10 @@
 //! requests wait only during the first half second.
 //! [`History::loaded`] waits with a timeout of your choice.
 //!
+//! Before it writes new snapshots, the log thread loads only the newest 32 MiB of the finest tier
+//! and the newest file of each coarser tier, because new rows depend on the last row of each tier.
+//! If the rest of the directory is under 32 MiB, it loads the whole directory first.
+//!
 //! An engine with a [manual clock](crate::ManualClock) can take snapshots faster than any disk
 //! stores them. Instead of dropping rows, its `refresh` therefore waits up to `HISTORY_PATIENCE`
 //! for the log thread.
@@ -143,7 +147,7 @@
 //! With rules, a full history gives up its data in this order:
 //!
 //! 1. The oldest samples, beginning with the coarsest tier. Samples that a rule still reads are
-//!    kept.
+//!    kept only in the finest tier.
 //! 2. Series that have ended. Even before the history is full, ended series that no rule reads may
 //!    use only a quarter of the memory. Dropping those is only counted, not logged.
 //! 3. Series that no rule reads.

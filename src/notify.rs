@@ -95,6 +95,13 @@
 //! line for them, in which `annotations.similar_alerts` counts the others. The same goes for the
 //! Raft or BFT alerts of one process that have no diagnosis.
 //!
+//! # Messages for one fault
+//!
+//! A webhook usually gets up to four messages for a single fault, including its resolution. A
+//! leader that crashes in a loop causes five. Through the generated Alertmanager configuration, a
+//! short fault usually causes a page, a warning and their two resolutions, because pages and
+//! warnings are separate groups.
+//!
 //! # Limits
 //!
 //! See [`limits`](crate::limits) for the limits on endpoints, queues, batches, message sizes and

@@ -91,6 +91,12 @@
 //! keep their precision. If the application has a histogram of that name, a source's buckets are
 //! converted to those of the application, as for [`include`](fn@include).
 //!
+//! A bound that one source lacks stays dropped for as long as the histogram has series. When a
+//! source changes the form or the bounds of such a histogram, the series of the other sources can
+//! be missing until their next poll. If a source has only the histogram's `_count` and `_sum`,
+//! OpenMetrics exports those with the type `unknown`, because the histogram already uses their
+//! names.
+//!
 //! A counter or histogram that decreases is treated as reset at the source. Its series ends and a
 //! new one begins, so rates and pushed deltas are never negative.
 //!

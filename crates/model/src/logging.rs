@@ -1,4 +1,7 @@
 //! Logs messages for operators to the application's logger, or to standard error if there is none.
+//!
+//! The application's logger is called from a dedicated thread, so the logger may itself record
+//! metrics and take snapshots. Control characters in messages are escaped.
 
 pub mod escape;
 #[cfg(any(feature = "log", feature = "tracing"))]

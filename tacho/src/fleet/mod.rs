@@ -9,6 +9,9 @@
 //! Every second, the `watcher` thread reloads a changed configuration, and records the state of
 //! targets and peers (`recorder`, `peers`). It also enables the panels and rules of each [`Bundle`]
 //! whose series have appeared, and exports the `diagnosis`.
+//!
+//! A fleet keeps up to two connections to each target, so on Linux it raises its soft limit on open
+//! files to the hard limit.
 
 pub mod args;
 mod arrivals;

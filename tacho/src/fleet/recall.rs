@@ -1,5 +1,7 @@
 //! Reads what the previous run of a fleet knew about its targets from the history's directory. A target
 //! that has died meanwhile cannot say it again.
+//!
+//! The fleet recalls which targets were stale and which are event stores, from up to a day ago.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

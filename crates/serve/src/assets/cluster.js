@@ -1,5 +1,8 @@
 // @ts-check
 // The overview of a Raft cluster: a table with a row for each node, and a panel of the total throughput. A chain's table has the same base.
+//
+// While a disk is diagnosed as faulty, the table also shows the median of the appends, because the diagnosis may compare the nodes'
+// medians.
 
 import { failure, make, tableOf } from "./dom.js";
 import { inUnit, usualSeverity, written } from "./format.js";

@@ -1,4 +1,7 @@
 // The search box that restricts the page to one consensus group, and the check that the chosen group still exists.
+//
+// Without the series `raft_node_info`, only the labels `group`, `shard` and `partition` identify a group, because the roles of other labels
+// cannot be inferred.
 
 import { ask } from "./api.js";
 import { byId, make } from "./dom.js";
