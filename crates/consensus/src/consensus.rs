@@ -105,6 +105,9 @@
 //!   for over 250 ms per second, for each CPU that it uses. Or its threads wait for a CPU for over
 //!   250 ms per second, and for longer than they run. Such waits must also be five times as long as
 //!   on the node's peers, or else explain the pauses of the process.
+//! - The cause is `elections` only if no faulty node, pause or lost append explains the changes of
+//!   leader. It is `overload` only if no single long append or apply explains the wait. In both
+//!   cases, the more specific fault is the one to repair.
 //! - If all nodes wait for their CPUs, the cause can alternate between `cpu` and whichever
 //!   operation the waits interrupt.
 //! - If all disks stall now and then, the cause can be `unknown` between the stalls.

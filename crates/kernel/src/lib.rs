@@ -7,6 +7,9 @@
 //! [`table`], [`refusals`], [`cut`], [`locks`].
 //! Under `--cfg tachometer_loom` the atomics are loom's, and `loom-tests` explores this code.
 //!
+//! The modules `operations`, `slowest`, `ring`, `running` and `probe` hold the lock-free primitives
+//! for slow operations and for the consensus probe.
+//!
 //! # Terms
 //!
 //! - A *cut* adds what all threads have recorded to the totals of the process. The result is a

@@ -2,6 +2,10 @@
 //!
 //! The endpoints summarize the scrape targets that are event stores. A target is an event store if
 //! it exports the `event_store` bundle, one of the catalogue's ready-made sets of metrics.
+//!
+//! A counter is found under its own name, or with the `_total` that Prometheus's OTLP receiver adds.
+//! Series are read in batches, so the number of event types does not count towards the limits of a
+//! query.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

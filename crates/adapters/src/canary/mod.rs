@@ -8,6 +8,8 @@
 //! let _canary = Canary::builder("write").start(Registry::global(), || put("canary", "1"))?;
 //! # Ok::<(), tachometer::Error>(())
 //! ```
+//!
+//! A canary makes real requests, so it uses the system's clock even if the engine has a manual one.
 
 pub(crate) mod latency;
 mod turns;

@@ -79,6 +79,17 @@
 //!    one group's apply counts as another's append.
 //! 4. For each group, call `applying()`, apply its entries, and call `advance_apply`.
 //!
+//! # Forks
+//!
+//! The adapter must use the same `raft` and `raft-proto` crates as the node, so an application that
+//! uses a fork patches both. Two cases need more:
+//!
+//! - A patch cannot rename a package. If the fork has other package names, write two small crates
+//!   named `raft` and `raft-proto`, of version 0.7, that re-export the fork's crates and forward
+//!   their features. Patch those in.
+//! - Cargo ignores the patches of a dependency. So a published library that uses a fork cannot use
+//!   this adapter, and should call the probe for any loop, which needs no Raft crate.
+//!
 //! # Types and limits
 //!
 //! An application stores the [`Probe`], and a [`ProbedNode<S>`] in place of its

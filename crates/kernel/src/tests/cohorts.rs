@@ -1,4 +1,7 @@
 //! Tests of counting open requests: in a forked child, and how much work it takes.
+//!
+//! They run on real threads, and cover requests that are still open when their threads end. The work
+//! of a snapshot must grow neither with the threads that have ended nor with the requests that hang.
 
 use super::*;
 use crate::census;

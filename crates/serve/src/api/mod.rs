@@ -43,6 +43,9 @@
 //! With the `backend` feature, `forward` can send calls to a remote server instead, on
 //! [`HTTP_BACKEND_THREADS`](crate::limits::HTTP_BACKEND_THREADS) threads.
 //! `/metrics/aggregated` is always computed locally.
+//!
+//! `/api/v1/status/buildinfo` is also served if only rules are enabled, because clients infer the
+//! supported features from it.
 
 mod aggregated;
 mod bundles;

@@ -1,5 +1,8 @@
 //! Expands `$window` in queries to a duration that has enough samples for a rate at every
 //! evaluation time.
+//!
+//! For scraped series, the duration is based on the longest scrape interval among the targets that
+//! the query reads, so that each of them has enough samples.
 
 use super::parameters::{StepRange, duration_ns, parse_range, time};
 use super::{Api, ApiError, Endpoint, Form};
