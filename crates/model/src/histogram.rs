@@ -8,7 +8,7 @@ mod quantile;
 mod scale;
 
 pub use explicit::ExplicitBuckets;
-use explicit::{Explicit, recorded_sum};
+use explicit::{Explicit, recorded_sum, shared_counts};
 
 use crate::bounds::ReceivedBounds;
 use crate::definition::{DefinitionExt as _, try_precision_of};
@@ -83,7 +83,10 @@ impl HistogramSnapshot {
     /// Returns the sum of a float histogram, without deriving its buckets.
     fn float_sum(&self) -> Option<f64> {
         match &self.explicit {
-            Explicit::Derived { sum_cell, .. } => Some(self.totals_with(sum_cell).sum(self.unit)),
+            Explicit::Derived { sum_cell, cached, .. } => Some(match cached.get() {
+                Some(explicit) => explicit.sum(),
+                None => self.totals_with(sum_cell).sum(self.unit),
+            }),
             other => other.stored().map(ExplicitBuckets::sum),
         }
     }
@@ -414,7 +417,9 @@ impl HistogramExt for HistogramSnapshot {
     fn cumulative(&self, bounds: &[u64]) -> Arc<[u64]> {
         match self.explicit().filter(|explicit| explicit.bounds().len() == bounds.len()) {
             Some(explicit) => explicit.cumulative.clone(),
-            None => self.complete_counts().cumulative(bounds).collect(),
+            None => shared_counts(bounds.len(), |it| {
+                self.complete_counts().write_cumulative(bounds, it)
+            }),
         }
     }
 

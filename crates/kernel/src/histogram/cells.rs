@@ -86,6 +86,12 @@ impl<'a> Cells<'a> {
         });
     }
 
+    /// The count of the bucket at `index`.
+    #[inline]
+    pub(super) fn get(self, index: usize) -> u64 {
+        any_width!(Cells, self, cells => cells[index].get())
+    }
+
     /// The sum of the counts in `range`.
     #[inline]
     pub(super) fn sum(self, range: Range<usize>) -> u64 {

@@ -170,29 +170,42 @@ impl Counts {
     /// bounds that the values were counted with. Any other bound includes its whole bucket.
     #[inline]
     pub fn cumulative(&self, bounds: &[u64]) -> impl Iterator<Item = u64> {
-        let mut entries = &self.entries[..];
+        let (mut entries, mut pieces) = (&self.entries[..], &self.pieces[..]);
         // `below` counts the values in the octaves before `entries`. `partial` counts the values in
         // the first `counted` buckets of `entries[0]`.
         let (mut below, mut partial, mut counted) = (0, 0, 0);
         bounds.iter().map(move |&bound| {
-            let (octave, index) = self.shape.locate(bound);
+            let octave = self.shape.octave(bound);
             while let [entry, rest @ ..] = entries
-                && usize::from(entry.octave) < octave
+                && u32::from(entry.octave) < octave
             {
                 below += entry.count;
                 entries = rest;
                 (partial, counted) = (0, 0);
             }
-            let Some(entry) = entries.first().filter(|entry| usize::from(entry.octave) == octave)
+            let Some(entry) = entries.first().filter(|entry| u32::from(entry.octave) == octave)
             else {
                 return below;
             };
-            let cells = self.view(entry).cells;
-            partial += cells.sum(counted..index + 1);
-            counted = index + 1;
-            let above = self.pieces_from(bound).iter().map(|piece| piece.count);
+            let (cells, end) = (self.view(entry).cells, self.shape.locate(bound).1 + 1);
+            // Add up the shorter run of buckets.
+            partial = if end - counted <= cells.len() - end {
+                partial + cells.sum(counted..end)
+            } else {
+                entry.count - cells.sum(end..cells.len())
+            };
+            counted = end;
+
+            while let [piece, rest @ ..] = pieces
+                && piece.above.bound < bound
+            {
+                pieces = rest;
+            }
+            let (_, high) = self.shape.bucket_of(bound);
+            let above = pieces.iter().take_while(|piece| piece.above.bound < high);
+            let above = above.map(|piece| piece.count).fold(0, u64::saturating_add);
             // A bucket has fewer values than its pieces if it was capped, or comes from bad input.
-            below + partial - above.fold(0, u64::saturating_add).min(cells.sum(index..index + 1))
+            below + partial - above.min(cells.get(end - 1))
         })
     }
 

@@ -121,23 +121,29 @@ impl SharedCounts {
         2 * size_of::<usize>() + size_of_val(&*self.inner) + self.inner.counts.heap_bytes()
     }
 
-    /// Like [`Counts::cumulative`], without merging the log.
-    pub fn cumulative(&self, bounds: &[u64]) -> impl Iterator<Item = u64> {
-        let (shape, splits) = (self.shape(), self.inner.counts.splits());
-        // The lowest value that is counted like each logged one, so that merging changes no result.
-        let mut lows = [0; LOG_VALUES];
-        for (low, value) in lows.iter_mut().zip(self.logged_from(0)) {
-            let exceeded = splits.and_then(|splits| splits.exceeded_by(value));
-            *low = exceeded.map_or(shape.bucket_of(value).0, |split| split.bound + 1);
-        }
-        lows[..self.len].sort_unstable();
-        let mut logged = 0;
-        self.inner.counts.cumulative(bounds).zip(bounds).map(move |(count, &bound)| {
-            while logged < self.len && lows[logged] <= bound {
-                logged += 1;
+    /// Writes the results of [`Counts::cumulative`] to `totals`, without merging the log. `totals`
+    /// must have one zero for each bound.
+    pub fn write_cumulative(&self, bounds: &[u64], totals: &mut [u64]) {
+        let counts = &self.inner.counts;
+        let first_from = |low| bounds.partition_point(|&bound| bound < low);
+        for value in self.logged_from(0) {
+            // The value counts like the lowest of its piece or bucket, so that merging changes no
+            // result. Few buckets have a bound, so the piece is rarely needed.
+            let mut index = first_from(counts.shape().bucket_of(value).0);
+            if bounds.get(index).is_some_and(|&bound| bound < value)
+                && let Some(split) = counts.splits().and_then(|splits| splits.exceeded_by(value))
+            {
+                index = first_from(split.bound + 1);
             }
-            count + logged as u64
-        })
+            if let Some(total) = totals.get_mut(index) {
+                *total += 1;
+            }
+        }
+        let mut logged = 0;
+        for (total, count) in totals.iter_mut().zip(counts.cumulative(bounds)) {
+            logged += *total;
+            *total = count + logged;
+        }
     }
 
     /// Returns the values recorded since `earlier`. Returns `None` if `earlier` is not an earlier
@@ -407,7 +413,9 @@ mod tests {
             for (shared, plain) in &handles {
                 assert_eq!((shared.count(), shared.sum()), (plain.count(), plain.sum()));
                 assert_eq!(shared.extremes(), plain.extremes());
-                assert!(shared.cumulative(&bounds).eq(plain.cumulative(&bounds)));
+                let mut totals = vec![0; bounds.len()];
+                shared.write_cumulative(&bounds, &mut totals);
+                assert!(plain.cumulative(&bounds).eq(totals));
                 assert_eq!((&*shared.to_counts(), &**shared), (plain, plain));
             }
         }

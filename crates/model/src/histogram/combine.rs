@@ -93,7 +93,9 @@ impl HistogramSnapshot {
         } else if bound < 0.0 {
             Some(0)
         } else {
-            self.counts.cumulative(&[to_recorded_unit(bound, self.unit)]).next()
+            let mut count = [0];
+            self.counts.write_cumulative(&[to_recorded_unit(bound, self.unit)], &mut count);
+            Some(count[0])
         }
     }
 

@@ -72,7 +72,8 @@ impl ExplicitBuckets {
 
     /// Computes the buckets from `totals`, whose HDR buckets have `unit`.
     pub(super) fn derive(bounds: Cow<'static, [f64]>, totals: FloatTotals<'_>, unit: Unit) -> Self {
-        let cumulative = totals.cumulative(&bounds, unit).into();
+        let cumulative =
+            shared_counts(bounds.len(), |it| totals.write_cumulative(&bounds, unit, it));
         ExplicitBuckets::new(bounds, cumulative, totals.count(), totals.sum(unit))
     }
 
@@ -202,6 +203,14 @@ impl ExplicitBuckets {
             sum: if count == 0 { 0.0 } else { self.sum - earlier.sum },
         })
     }
+}
+
+/// Returns `len` counts, which `write` gets as zeros. This allocates once, unlike a conversion from
+/// a `Vec`.
+pub(super) fn shared_counts(len: usize, write: impl FnOnce(&mut [u64])) -> Arc<[u64]> {
+    let mut counts: Arc<[u64]> = std::iter::repeat_n(0, len).collect();
+    write(Arc::get_mut(&mut counts).expect("the counts are not shared yet"));
+    counts
 }
 
 /// Converts `sum` from the exported unit to `unit`. The result is zero if `sum` is negative or NaN.

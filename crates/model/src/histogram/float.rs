@@ -71,24 +71,31 @@ impl<'a> FloatTotals<'a> {
 
     /// Returns the number of values up to each of `bounds`. `unit` is that of the HDR buckets.
     pub fn cumulative(self, bounds: &[f64], unit: Unit) -> Vec<u64> {
-        let mut cumulative = Vec::with_capacity(bounds.len());
+        let mut cumulative = vec![0; bounds.len()];
+        self.write_cumulative(bounds, unit, &mut cumulative);
+        cumulative
+    }
+
+    /// Like [`FloatTotals::cumulative`]. `totals` must have one zero for each bound.
+    pub(super) fn write_cumulative(self, bounds: &[f64], unit: Unit, totals: &mut [u64]) {
         if let Some(counts) = self.counts {
             let recorded: Cow<'_, [u64]> = match counts.parts().0.splits().map(Splits::bounds) {
                 Some(recorded) if recorded.len() == bounds.len() => recorded.into(),
                 // The counts are empty, or come from elsewhere.
                 _ => bounds.iter().map(|bound| to_recorded_unit(*bound, unit)).collect(),
             };
-            let at_bounds = counts.cumulative(&recorded).zip(bounds);
             // A negative bound is recorded as zero, but does not include that value.
-            cumulative.extend(at_bounds.map(|(count, bound)| if *bound < 0.0 { 0 } else { count }));
+            let negative = bounds.iter().take_while(|bound| **bound < 0.0).count();
+            counts.write_cumulative(&recorded[negative..], &mut totals[negative..]);
         }
-        cumulative.resize(bounds.len(), 0);
-        let mut omitted = 0_u64;
-        for (bucket, count) in cumulative.iter_mut().enumerate() {
-            omitted = omitted.wrapping_add(self.cells.get(1 + bucket).copied().unwrap_or(0));
-            *count = count.saturating_add(omitted);
+        // The first cell is not a count.
+        if self.cells.len() > 1 {
+            let mut omitted = 0_u64;
+            for (bucket, total) in totals.iter_mut().enumerate() {
+                omitted = omitted.wrapping_add(self.cells.get(1 + bucket).copied().unwrap_or(0));
+                *total = total.saturating_add(omitted);
+            }
         }
-        cumulative
     }
 
     /// Returns the cells that a series without HDR buckets would have for the same values.
