@@ -334,7 +334,8 @@ impl Handle<Counter> {
         if self.is_overflow.load(Ordering::Relaxed) {
             return true;
         }
-        self.max_absolute.fetch_max(total, Ordering::Relaxed);
+        let max = self.max_absolute.load(Ordering::Relaxed).max(total);
+        self.max_absolute.store(max, Ordering::Relaxed);
         self.last_absolute.store(total, Ordering::Relaxed);
         drop(registration);
 
@@ -342,7 +343,9 @@ impl Handle<Counter> {
         let counter: Counter = slot.into_handle().expect("the series is a counter");
         counter.advance_to(total);
         // Claiming the lease cancels an expiry whose cut may lack the update.
-        self.lease.add(0);
+        if !self.lease.add_fast(0) {
+            self.lease.add(0);
+        }
         true
     }
 
@@ -380,11 +383,10 @@ impl Handle<Gauge> {
 impl Handle<Histogram> {
     #[inline(always)]
     pub(super) fn record_n(&self, value: f64, n: u64) {
-        match self.plain_values.conversion.to_integer_fast(value) {
-            Some(recorded) if self.rounding.is_in_bucket_of(recorded, value) => {
-                self.record_integer(recorded, n);
-            }
-            _ => self.record_special(value, n),
+        let nearest = self.plain_values.conversion.to_integer_fast(value);
+        match nearest.and_then(|nearest| self.rounding.accept(nearest, value)) {
+            Some(recorded) => self.record_integer(recorded, n),
+            None => self.record_special(value, n),
         }
     }
 

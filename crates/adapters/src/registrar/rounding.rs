@@ -10,10 +10,16 @@ use tachometer_engine::columns::recorded_bounds;
 use tachometer_engine::{Definition, Kind};
 use tachometer_support::sync::ForkLock;
 
+/// [`Conversion::to_integer_fast`] returns no greater integer.
+const MAX_EXACT: u64 = 1 << 52;
+
 /// A [`Conversion`] for one list of bounds.
 #[derive(Debug)]
 pub(crate) struct Rounding {
     pub(crate) conversion: Conversion,
+    /// The conversion's scale, if each integer is in the bucket of its quotient by that scale.
+    /// Otherwise NaN, so that no quotient equals a value.
+    exact_scale: f64,
     /// In the caller's unit.
     bounds: Bounds,
     exported_bounds: &'static [f64],
@@ -57,20 +63,41 @@ impl Rounding {
         integers.push(low.map_or(EMPTY, |low| (low, u64::MAX)));
         let bounds = exported_bounds.iter().map(|bound| to_callers_unit(*bound, conversion));
         let bounds = Bounds::new(&Vec::from_iter(bounds));
-        Rounding { conversion, bounds, exported_bounds, integers: integers.into() }
+        // Quotients rise with their integers, so the ends of each bucket vouch for the rest.
+        let is_exact = integers.iter().enumerate().all(|(bucket, &(low, high))| {
+            let bucket_of = |integer: u64| bounds.bucket(integer as f64 / conversion.scale);
+            let high = high.min(MAX_EXACT);
+            low > high || [low, high].map(bucket_of) == [bucket; 2]
+        });
+        let exact_scale = if is_exact { conversion.scale } else { f64::NAN };
+        Rounding { conversion, exact_scale, bounds, exported_bounds, integers: integers.into() }
+    }
+
+    /// Returns the `nearest` integer to `value`, which is from [`Conversion::to_integer_fast`], if it
+    /// is in the bucket of `value`. A duration or a whole number needs no search of the bounds.
+    #[inline(always)]
+    pub(crate) fn accept(&self, nearest: u64, value: f64) -> Option<u64> {
+        let is_quotient = nearest as i64 as f64 / self.exact_scale == value;
+        (is_quotient || self.is_in_bucket_of(nearest, value)).then_some(nearest)
     }
 
     /// Whether `integer` is in the bucket of `value`.
-    #[inline(always)]
-    pub(crate) fn is_in_bucket_of(&self, integer: u64, value: f64) -> bool {
+    #[inline(never)]
+    fn is_in_bucket_of(&self, integer: u64, value: f64) -> bool {
         let bucket = self.integers.get(self.bounds.bucket(value));
         bucket.is_some_and(|&(low, high)| low <= integer && integer <= high)
     }
 
     /// Returns the nearest integer in the bucket of `value`. Returns `None` if there is none, or if
     /// [`Conversion::to_integer`] does.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn to_integer(&self, value: f64) -> Option<u64> {
+        let quick = self.conversion.to_integer_fast(value).and_then(|it| self.accept(it, value));
+        quick.or_else(|| self.to_any_integer(value))
+    }
+
+    #[cold]
+    fn to_any_integer(&self, value: f64) -> Option<u64> {
         let nearest = self.conversion.to_integer(value)?;
         if self.is_in_bucket_of(nearest, value) {
             return Some(nearest);
@@ -102,4 +129,43 @@ fn to_callers_unit(bound: f64, conversion: Conversion) -> f64 {
     let highest = (0..4).fold(estimate, |value, _| value.next_up());
     let mut near = std::iter::successors(Some(highest), |value| Some(value.next_down())).take(9);
     near.find(|value| conversion.to_exported_bound(*value) <= bound).unwrap_or(estimate)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tachometer_engine::{Buckets, Precision};
+
+    #[test]
+    fn an_integer_that_is_accepted_is_in_the_bucket_of_its_value() {
+        let mut inexact = 0;
+        for conversion in [1e9, 1e6, 6e10].map(Conversion::time).into_iter().chain([
+            Conversion::size(1e3),
+            Conversion::size(1024.0),
+            Conversion::INTEGERS,
+        ]) {
+            for declared in (1..300).map(|n| f64::from(n) / 100.0) {
+                let bounds = [-1.0, declared, declared * 7.0, 1e9];
+                let buckets = Buckets::computed(&bounds.map(|it| conversion.to_exported_bound(it)));
+                let definition = Definition {
+                    name: "size".to_owned(),
+                    help: String::new(),
+                    kind: Kind::Histogram,
+                    unit: conversion.unit,
+                    precision: Precision::Two,
+                    buckets,
+                };
+                let rounding = Rounding::of(&definition, conversion);
+                inexact += usize::from(rounding.exact_scale.is_nan());
+                let integers = bounds[1..3].iter().map(|it| (it * conversion.scale) as u64);
+                for integer in integers.flat_map(|it| it.saturating_sub(1)..=it + 2) {
+                    let value = integer as f64 / conversion.scale;
+                    let expected = rounding.is_in_bucket_of(integer, value).then_some(integer);
+                    assert_eq!(rounding.accept(integer, value), expected, "{value} {declared}");
+                }
+            }
+        }
+        // Both kinds of list must have been tried.
+        assert!((1..600).contains(&inexact), "{inexact}");
+    }
 }
