@@ -45,6 +45,13 @@ pub(crate) struct Rounded {
     pub(crate) is_exact: bool,
 }
 
+impl Rounded {
+    #[inline(always)]
+    fn of(exact: f64, whole: u64) -> Rounded {
+        Rounded { whole, is_exact: (exact - whole as f64).abs() <= exact * NEGLIGIBLE }
+    }
+}
+
 impl ExactBuckets {
     /// Creates the buckets with the ascending `bounds`, for HDR buckets of `unit`.
     pub(crate) fn new(bounds: &[f64], unit: Unit) -> ExactBuckets {
@@ -56,7 +63,7 @@ impl ExactBuckets {
         let scale = unit.divisor() as f64;
         let mut near_bounds = [0; 4];
         for bound in bounds {
-            let (word, bit) = bit_of((bound * scale).round_ties_even() as u64);
+            let (word, bit) = bit_of((bound * scale).round() as u64);
             near_bounds[word] |= bit;
         }
         let starts = starts.collect();
@@ -94,10 +101,9 @@ impl ExactBuckets {
         let shifted = exact + ROUNDER;
         let (whole, nearest) =
             (shifted.to_bits().wrapping_sub(ROUNDER.to_bits()), shifted - ROUNDER);
-        let (word, bit) = bit_of(whole);
         // A bound includes a whole number if it includes that quotient. Both tests are made, because
         // a branch between them would be hard to predict.
-        let is_in_bucket = (self.near_bounds[word] & bit == 0) | (nearest / self.scale == value);
+        let is_in_bucket = !self.may_be_bound(whole) | (nearest / self.scale == value);
         let is_exact = (exact - nearest).abs() <= exact * NEGLIGIBLE;
         (whole < QUICK_LIMIT && is_exact && is_in_bucket).then_some(whole)
     }
@@ -106,7 +112,26 @@ impl ExactBuckets {
     /// there is none within [`MAX_ROUNDING`].
     #[inline(always)]
     pub(crate) fn round(&self, value: f64) -> Option<Rounded> {
+        let exact = value * self.scale;
+        match round(exact) {
+            Some(whole) if whole < QUICK_LIMIT && !self.may_be_bound(whole) => {
+                Some(Rounded::of(exact, whole))
+            }
+            _ => self.search_and_round(value),
+        }
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn search_and_round(&self, value: f64) -> Option<Rounded> {
         self.round_in(self.bounds.bucket(value), value)
+    }
+
+    /// Returns `false` if no bound rounds to `whole`.
+    #[inline(always)]
+    fn may_be_bound(&self, whole: u64) -> bool {
+        let (word, bit) = bit_of(whole);
+        self.near_bounds[word] & bit != 0
     }
 
     /// Like [`ExactBuckets::round`], for a value whose `bucket` is known.
@@ -122,7 +147,7 @@ impl ExactBuckets {
         if !(start..end).contains(&whole) {
             whole = round_into(exact, whole, start, end)?;
         }
-        Some(Rounded { whole, is_exact: (exact - whole as f64).abs() <= exact * NEGLIGIBLE })
+        Some(Rounded::of(exact, whole))
     }
 }
 
@@ -175,6 +200,7 @@ mod tests {
 
     fn whole(buckets: &ExactBuckets, value: f64) -> Option<u64> {
         let rounded = buckets.round(value);
+        assert_eq!(rounded, buckets.search_and_round(value), "{value}");
         if let Some(whole) = buckets.round_quickly(value) {
             assert_eq!(rounded, Some(Rounded { whole, is_exact: true }), "{value}");
         }
@@ -223,7 +249,7 @@ mod tests {
     proptest! {
         #[test]
         fn a_whole_number_is_on_the_same_side_of_each_bound_as_its_value(
-            base in prop_oneof![-1.0..1.0, (-30.0..35.0).prop_map(f64::exp2), (0..9_999).prop_map(|n| f64::from(n) / 1e3)],
+            base in prop_oneof![-1.0..1.0, (-30.0..35.0).prop_map(f64::exp2), (0..9_999).prop_map(|n| f64::from(n) / 1e3), (0..9_999).prop_map(|n| f64::from(n) / 2.0)],
             steps in prop::collection::vec(prop_oneof![Just(0.0), 0.0..3e-9, 0.0..1.0], 1..6),
             unit in prop_oneof![Just(Unit::None), Just(Unit::Billionths)],
         ) {
