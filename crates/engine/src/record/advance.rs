@@ -5,8 +5,8 @@
 //! two signs:
 //!
 //! - The total has *fallen*: it is over a tenth too low. An overtaken reading is usually close.
-//! - Another fallen total follows, with no other total in between, and was *read later* than the
-//!   first was reported. So it was not overtaken.
+//! - Before any total has reached the highest one again, a total arrives that was *read later*
+//!   than the fallen one was reported. So it was not overtaken.
 //!
 //! Likewise, a total from before a reset can arrive after it, and would be counted again. So after
 //! a reset, only the totals that were read later count.
@@ -58,7 +58,7 @@ struct Source {
     forks: u64,
     /// The count at the last reset.
     base: u64,
-    /// The first fallen total since the last other total.
+    /// The first fallen total since a total last reached the highest one.
     fall: Option<Moment>,
     /// The fall that turned out to be the last reset.
     reset: Option<Moment>,
@@ -205,12 +205,14 @@ impl Source {
             return 0;
         }
         let highest = count.wrapping_sub(self.base);
-        if !has_fallen(total, highest) {
+        if total >= highest {
             self.fall = None;
-            return total.saturating_sub(highest);
+            return total - highest;
         }
-        let fall = self.fall.get_or_insert(Moment { time: now, witnesses: Vec::new() });
-        if !fall.precedes_reading(thread, now) {
+        if has_fallen(total, highest) {
+            self.fall.get_or_insert(Moment { time: now, witnesses: Vec::new() });
+        }
+        if !self.fall.as_mut().is_some_and(|fall| fall.precedes_reading(thread, now)) {
             return 0;
         }
         self.reset = self.fall.take();
@@ -238,6 +240,10 @@ mod tests {
         };
         assert_eq!(increases(&[(0, 5), (1, 6), (2, 7), (0, 1_001), (1, 8)]), 1);
         assert_eq!(increases(&[(0, 5), (1, 6), (0, 7), (1, 9)]), 9);
+        // A total that was read after the fall cannot have been overtaken, however close it is.
+        assert_eq!(increases(&[(0, 5), (0, 999)]), 999);
+        assert_eq!(increases(&[(0, 5), (1, 999), (1, 1_002), (0, 999)]), 2);
+        assert_eq!(increases(&[(0, 5), (0, 1_000), (0, 999), (0, 998)]), 0);
         // Threads 1 and 2 have read their totals before the reset.
         assert_eq!(increases(&[(0, 5), (0, 6), (1, 1_000), (2, 500), (0, 7), (1, 8)]), 8);
         // Any number of threads can have been overtaken at once.

@@ -70,9 +70,10 @@ macro_rules! counter_methods {
         /// Follows a total that something else keeps: raises the count by what `total` has risen.
         ///
         /// One lower total changes nothing, because another thread may have overtaken it. The source
-        /// has reset if the totals stay over a tenth below the highest, for two calls on one thread
-        /// or for ten seconds. The counter then rises by the new total, and follows it from there.
-        /// So pass each total soon after reading it, and do not also [add](Self::add) to the counter.
+        /// has reset if a total is over a tenth below the highest, and the totals then stay below the
+        /// highest for one more call on that thread or for ten seconds. The counter then rises by
+        /// the new total, and follows it from there. So pass each total soon after reading it, and
+        /// do not also [add](Self::add) to the counter.
         ///
         /// This [reads](Self::value) the counter, and takes a lock to raise it. If several threads
         /// call it, they must do so outside any [group](crate::group).
