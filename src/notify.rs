@@ -40,8 +40,9 @@
 //! - Other handlers are notified once when an alert fires and once when it resolves. Logs and
 //!   callbacks can also opt in to pending alerts. A [`Webhook`] gets the alerts of one Raft cluster
 //!   or BFT chain together.
-//! - Nothing is sent for a silenced alert. If it is still firing when the silence ends, it is sent
-//!   then. If it resolved during the silence, no notification is sent, which matches Alertmanager.
+//! - A silenced alert is not sent, unless it still fires when the silence ends. If it was sent
+//!   before the silence, its end is sent too, so that no incident stays open. In Alertmanager, it
+//!   expires instead.
 //! - Alerts with the same labels are one alert, even if several rules produce them.
 //! - If a reload removes a rule, it is unknown whether the rule's alerts have resolved. Logs and
 //!   callbacks are notified that the alerts are inactive, webhooks that they are resolved, and in

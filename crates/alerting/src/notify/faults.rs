@@ -132,8 +132,8 @@ impl Faults {
         due
     }
 
-    /// Sorts the `firing` alerts by cluster. Updates those that are held, and drops those that have ended
-    /// while silenced.
+    /// Sorts the `firing` alerts by cluster. Updates those that are held, and drops those that no
+    /// longer fire.
     fn survey<'a>(&mut self, firing: impl Iterator<Item = &'a ReportedAlert>) -> Situations<'a> {
         let mut situations = Situations::new();
         let mut still_firing = HashSet::new();

@@ -125,10 +125,11 @@ impl Round<'_> {
         } else if !was_over {
             tracked.incident.update(|progress| progress.is_over = true);
             tracked.is_inherited = false;
-            if (tracked.reported.take().is_some() || is_inherited) && !is_silenced() {
+            // A silence does not hold back a resolution, or the incident would stay open.
+            if tracked.reported.take().is_some() || is_inherited {
                 self.report(rule, tracked, alert, false);
             }
-        } else if std::mem::take(&mut tracked.is_inherited) && !is_silenced() {
+        } else if std::mem::take(&mut tracked.is_inherited) {
             self.push_change(self.to_reported(rule, tracked, alert, true));
         }
 
@@ -164,7 +165,7 @@ impl Round<'_> {
         incident.update(|progress| progress.is_over = true);
         let inherited = || tracked.is_inherited.then(|| recall(&incident));
         let Some(mut last) = tracked.reported.take().or_else(inherited) else { return };
-        if !was_over && !self.rules.is_silenced(&last.alert, self.now_ms) {
+        if !was_over {
             last.alert.state = AlertState::Inactive;
             let Identity { file, group, .. } = &incident.identity;
             self.push_notice(file, group, AlertState::Firing, &last.alert);
@@ -197,9 +198,7 @@ impl Round<'_> {
     fn push_resolution(&mut self, mut last: ReportedAlert, is_repeat: bool) {
         last.alert.state = AlertState::Resolved;
         last.alert.resolved_at_ms = Some(self.now_ms);
-        if !self.rules.is_silenced(&last.alert, self.now_ms) {
-            self.push_change(ReportedAlert { is_repeat, is_silenced: false, ..last });
-        }
+        self.push_change(ReportedAlert { is_repeat, is_silenced: false, ..last });
     }
 
     /// Reports to logs, callbacks and webhooks that `alert` has fired or resolved.

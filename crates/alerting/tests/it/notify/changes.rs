@@ -114,10 +114,10 @@ fn silenced_alerts_are_reported_when_the_silence_ends() {
     for _ in 0..4 {
         node.step(&notifier, &["a"]);
     }
-    // An alert that resolves while silenced is not reported either.
+    // Only Alertmanager ends an alert without being told.
     silence(&mut node, "a", 5);
     node.step(&notifier, &[]);
-    assert_eq!(flush(&notifier, &received), to_owned_changes(&[("a", Firing)]));
+    assert_eq!(flush(&notifier, &received), to_owned_changes(&[("a", Firing), ("a", Resolved)]));
     let bodies: Vec<Value> =
         server.requests().iter().map(|r| serde_json::from_str(&r.body).unwrap()).collect();
     assert_eq!(bodies.len(), 1, "{bodies:?}");

@@ -320,6 +320,18 @@ fn a_silenced_alert_is_not_sent_with_the_others() {
 }
 
 #[test]
+fn a_silence_leaves_no_incident_open() {
+    let mut channel = Channel::new();
+    channel.step(&["disk", "lag", "plain"]);
+    for group in ["lag", "plain", "sync"] {
+        silence(&mut channel.node, group, 3_600);
+    }
+    channel.step(&["disk", "lag", "plain", "sync"]);
+    channel.step(&[]);
+    assert_eq!(statuses(&channel.finish()), [("lag", "resolved"), ("plain", "resolved")].into());
+}
+
+#[test]
 fn a_silenced_outage_holds_no_other_page_of_its_cluster_back() {
     let mut channel = Channel::new();
     silence(&mut channel.node, "a", 600);
