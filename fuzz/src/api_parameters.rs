@@ -130,7 +130,8 @@ fn responder() -> &'static (Engine, Responder, RuleManager) {
             ..Settings::default()
         };
         let builder = Listener::builder().query(Arc::new(memory), settings).rules(&manager);
-        let responder = builder.responder(&engine).expect("a responder");
+        let responder =
+            builder.responder(&engine).expect("a responder").for_peer([127, 0, 0, 1].into());
         (engine, responder, manager)
     })
 }

@@ -106,7 +106,8 @@ fn fixture() -> &'static Fixture {
         let manager = RuleManager::builder().start(&engine, &history).expect("rules");
         let builder =
             Listener::builder().format(CUSTOM_TYPE, || Box::new(CustomEncoder)).rules(&manager);
-        let responder = builder.responder(&engine).expect("valid settings");
+        let responder =
+            builder.responder(&engine).expect("valid settings").for_peer([127, 0, 0, 1].into());
         Fixture { _registry: registry, engine, responder, _rules: manager }
     })
 }

@@ -28,14 +28,13 @@ pub(crate) const HOW_TO_OPEN: &str = "other machines get only /metrics, the heal
 /// Where a request comes from.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Peer {
-    /// The application, or a user whom the permissions of a Unix socket admit.
+    /// A user whom the permissions of a Unix socket admit.
     Trusted,
     /// This machine, by TCP.
     Local(IpAddr),
     /// Another machine.
     Remote(IpAddr),
-    /// A client of a router whose server does not pass on addresses.
-    #[cfg(feature = "axum")]
+    /// A client of the application's own server, which has not passed on the address.
     Unknown,
 }
 
@@ -104,14 +103,12 @@ impl Access {
             Peer::Local(_) if has_foreign_host => "this request is for a name that `hosts` lacks",
             Peer::Local(_) => return Clearance::Everything,
             Peer::Remote(_) => "this request comes from another machine",
-            #[cfg(feature = "axum")]
             Peer::Unknown if self.networks.iter().any(Network::is_everything) => {
                 return Clearance::Everything;
             }
-            #[cfg(feature = "axum")]
             Peer::Unknown => {
-                "the client's address is unknown, unless the application serves its router with \
-                 `into_make_service_with_connect_info::<SocketAddr>()`"
+                "the client's address is unknown, unless the application calls `Responder::for_peer` \
+                 or serves its router with `into_make_service_with_connect_info::<SocketAddr>()`"
             }
         };
         Clearance::Public(forbidden(&format!("{obstacle}; {HOW_TO_OPEN}")))

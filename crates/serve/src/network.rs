@@ -50,7 +50,6 @@ impl Network {
     }
 
     /// Whether this is `0.0.0.0/0` or `::/0`.
-    #[cfg(feature = "axum")]
     pub(crate) fn is_everything(&self) -> bool {
         self.0.prefix_len() == 0
     }

@@ -20,8 +20,9 @@ use tachometer_engine::{Engine, Error};
 /// Clones share the same state. The listener settings that do not concern connections also apply to
 /// a responder: the prefix, formats, sums over labels and credentials.
 ///
-/// Without credentials, a responder serves every route that the application passes to it. To serve
-/// a network as safely as a listener does, call [`Responder::for_peer`] for each connection.
+/// Without credentials, a client counts as another machine, and gets only the public routes, unless
+/// you pass its address to [`Responder::for_peer`]. If your server authenticates its clients itself,
+/// [allow](ListenerBuilder::allow) `0.0.0.0/0` and `::/0`.
 ///
 /// [`Responder::respond`] takes and encodes a snapshot on the calling thread, which takes
 /// microseconds to milliseconds. In an async runtime, call it where blocking is allowed. Concurrent
@@ -55,7 +56,7 @@ tachometer_engine::debug! { Responder {} }
 /// ```
 /// # use tachometer::{Engine, Registry, serve::Responder};
 /// # let engine = Engine::builder().registry(&Registry::new()).start()?;
-/// let response = Responder::new(&engine)?.respond("GET", "/stats", []);
+/// let response = Responder::new(&engine)?.respond("GET", "/api/v1/slowest", []);
 /// assert!(response.headers().any(|header| header == ("Content-Type", "application/json")));
 /// # Ok::<(), tachometer::Error>(())
 /// ```

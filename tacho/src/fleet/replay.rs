@@ -47,7 +47,7 @@ impl ManualFleet {
         let api = Listener::builder().health(fleet.monitor.health());
         let api = api.query(rules.source(), settings).rules(rules);
         Ok(Self {
-            responder: api.responder(fleet.engine())?,
+            responder: api.responder(fleet.engine())?.for_peer([127, 0, 0, 1].into()),
             next_snapshot: clock.elapsed() + fleet.engine().interval(),
             next_update: clock.elapsed() + UPDATE_INTERVAL,
             clock: clock.clone(),

@@ -11,7 +11,8 @@ fn the_configured_budget_applies_to_running_components() {
         let registry = Registry::new();
         let engine = Engine::builder().registry(&registry).start().unwrap();
         let _history = History::builder().max_bytes(64 << 20).start(&engine).unwrap();
-        let responder = Listener::builder().responder(&engine).unwrap();
+        let responder =
+            Listener::builder().responder(&engine).unwrap().for_peer([127, 0, 0, 1].into());
         let stats = || -> serde_json::Value {
             serde_json::from_slice(responder.respond("GET", "/stats", []).body()).unwrap()
         };

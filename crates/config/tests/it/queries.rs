@@ -39,7 +39,7 @@ fn rules_and_listeners_use_the_configured_limits() {
         let engine = Engine::builder().registry(&Registry::new()).start().unwrap();
         let builder = Listener::builder().query(Arc::new(source), settings);
         let query_status = |builder: tachometer::ListenerBuilder| {
-            let responder = builder.responder(&engine).unwrap();
+            let responder = builder.responder(&engine).unwrap().for_peer([127, 0, 0, 1].into());
             responder.respond("GET", "/api/v1/query?query=count(a)&time=1", []).status()
         };
         assert_eq!(query_status(builder.clone()), 422);

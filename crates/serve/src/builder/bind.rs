@@ -96,7 +96,7 @@ impl ListenerBuilder {
     /// Returns the same errors as [`Responder::new`]. Also fails if a setting is invalid.
     pub fn responder(self, engine: &Engine) -> Result<Responder, Error> {
         self.validate(engine)?;
-        Ok(Responder { service: Arc::new(Service::new(engine, self)?), peer: Peer::Trusted })
+        Ok(Responder { service: Arc::new(Service::new(engine, self)?), peer: Peer::Unknown })
     }
 
     /// Reads the TLS certificate and key. Returns `None` if TLS is not configured.

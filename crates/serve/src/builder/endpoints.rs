@@ -43,7 +43,8 @@ impl ListenerBuilder {
     /// let builder = Listener::builder().query(Arc::new(Nothing), Settings::default());
     /// let listener = builder.clone().bind(&engine, "127.0.0.1:0")?;
     /// // The same without a socket.
-    /// let response = builder.responder(&engine)?.respond("GET", "/api/v1/query?query=1%2B1&time=5", []);
+    /// let responder = builder.responder(&engine)?.for_peer([127, 0, 0, 1].into());
+    /// let response = responder.respond("GET", "/api/v1/query?query=1%2B1&time=5", []);
     /// assert_eq!(response.body(), br#"{"status":"success","data":{"resultType":"scalar","result":[5,"2"]}}"#);
     /// # Ok::<(), Box<dyn std::error::Error>>(())
     /// ```
@@ -99,7 +100,8 @@ impl ListenerBuilder {
     ///         let number = number.ok_or_else(|| EndpointError::BadRequest("`number` is not an integer".to_owned()))?;
     ///         Ok(EndpointAnswer::json(format!("{}", i64::from(number) * 2)))
     ///     })
-    ///     .responder(&engine)?;
+    ///     .responder(&engine)?
+    ///     .for_peer([127, 0, 0, 1].into());
     /// assert_eq!(responder.respond("GET", "/api/v1/double?number=21", []).body(), b"42");
     /// # Ok::<(), Box<dyn std::error::Error>>(())
     /// ```

@@ -43,7 +43,7 @@ fn filters_select_by_name_and_label() {
         .with(&[("__name__", "c"), ("node", "3")], &[(START_MS, 4.0)]);
     let (engine, clock) = engine(&Registry::new());
     let builder = Listener::builder().query(Arc::new(source), settings(&clock));
-    let responder = builder.responder(&engine).unwrap();
+    let responder = builder.responder(&engine).unwrap().for_peer([127, 0, 0, 1].into());
     let (a1, a2) = (r#"a_avg{node="1",zone="x"} 1"#, r#"a_avg{node="2",zone="x"} 3"#);
     let (b, c) = (r#"b_avg{node="1"} 2"#, r#"c_avg{node="3"} 4"#);
     for (parameters, expected) in [
@@ -110,7 +110,7 @@ fn a_history_may_have_more_samples_than_one_query_can_hold() {
     // The window has 72,000 samples, whose values alone take 576,000 bytes.
     let settings = Settings { max_samples: 1_000, ..settings(&clock) };
     let builder = Listener::builder().query(Arc::new(history), settings).query_bytes(400_000);
-    let responder = builder.responder(&engine).unwrap();
+    let responder = builder.responder(&engine).unwrap().for_peer([127, 0, 0, 1].into());
 
     let each = aggregated(&responder, "window=10m");
     assert_eq!(averages(&each).len(), gauges.len());
@@ -136,7 +136,10 @@ fn a_response_may_be_longer_than_those_of_other_routes() {
     }
     let (engine, clock) = engine(&Registry::new());
     let builder = Listener::builder().query(Arc::new(source), settings(&clock));
-    let text = aggregated(&builder.responder(&engine).unwrap(), "stat=label");
+    let text = aggregated(
+        &builder.responder(&engine).unwrap().for_peer([127, 0, 0, 1].into()),
+        "stat=label",
+    );
 
     let mut expected = "# HELP a Statistics of a over 300 s.\n# TYPE a gauge\n".to_owned();
     for statistic in ["avg", "min", "max", "sum", "p50", "p95", "p99"] {

@@ -35,7 +35,7 @@ fn registry(kib: usize) -> Registry {
 #[test]
 fn health_lists_problems_and_stays_ready() {
     let engine = manual_engine(&Registry::new());
-    let responder = Responder::new(&engine).unwrap();
+    let responder = Responder::new(&engine).unwrap().for_peer([127, 0, 0, 1].into());
     // A condition is a problem that can be raised and cleared.
     let condition = engine.handle().condition(Part::Push, "up");
     condition.raise(Level::Warn, "down");
@@ -94,7 +94,7 @@ fn a_panicking_encoder_fails_only_its_own_scrapes() {
         .format("text/x-fragile", move || {
             Box::new(FragileEncoder { is_broken: shared.clone(), has_panicked: false })
         });
-    let responder = builder.clone().responder(&engine).unwrap();
+    let responder = builder.clone().responder(&engine).unwrap().for_peer([127, 0, 0, 1].into());
     let listener = builder.bind(&engine, "127.0.0.1:0").unwrap();
     let mut client = Client::connect(listener.local_addr());
     let mut scrape = |target: &str, format: &str| {
@@ -121,7 +121,7 @@ fn a_panicking_encoder_fails_only_its_own_scrapes() {
 #[test]
 fn a_panic_in_the_listener_thread_is_reported() {
     let engine = manual_engine(&Registry::new());
-    let responder = Responder::new(&engine).unwrap();
+    let responder = Responder::new(&engine).unwrap().for_peer([127, 0, 0, 1].into());
     // The listener survives a panicking encoder. It does not survive a second panic, which happens
     // here when it drops the payload of the first panic.
     struct PanicsOnDrop;
@@ -153,7 +153,7 @@ fn a_failed_poll_is_reported() {
     // In a separate process, the only epoll descriptor is the listener's.
     run_isolated(|| {
         let engine = manual_engine(&Registry::new());
-        let responder = Responder::new(&engine).unwrap();
+        let responder = Responder::new(&engine).unwrap().for_peer([127, 0, 0, 1].into());
         let listener = Listener::bind(&engine, "127.0.0.1:0").unwrap();
         let mut client = Client::connect(listener.local_addr());
         assert_eq!(client.get("/metrics").status, 200);
@@ -197,7 +197,7 @@ fn cached_scrapes_are_evicted_for_rules_queries_and_other_scrapes() {
         let rules = RuleManager::builder().file(RuleFile::parse("r.yml", file).unwrap());
         let rules = rules.start(&engine, &history).unwrap();
         let builder = Listener::builder().query(rules.source(), Default::default()).rules(&rules);
-        let responder = builder.responder(&engine).unwrap();
+        let responder = builder.responder(&engine).unwrap().for_peer([127, 0, 0, 1].into());
         let scrape = |format: &str| {
             let response = responder.respond("GET", "/metrics", [("Accept", format.as_bytes())]);
             assert_eq!(response.status(), 200, "{format}");
@@ -272,7 +272,7 @@ fn a_scrape_that_does_not_fit_fails_in_any_coding_and_is_reported() {
     run_isolated(|| {
         Budget::new().memory(1 << 20).apply().unwrap();
         let engine = manual_engine(&registry(1_100));
-        let responder = Responder::new(&engine).unwrap();
+        let responder = Responder::new(&engine).unwrap().for_peer([127, 0, 0, 1].into());
         for coding in ["identity", "gzip"] {
             let headers = [("Accept-Encoding", coding.as_bytes())];
             assert_eq!(responder.respond("GET", "/metrics", headers).status(), 503, "{coding}");

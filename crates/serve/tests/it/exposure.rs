@@ -95,6 +95,20 @@ fn another_machine_gets_only_what_scrapers_and_probes_need() {
 }
 
 #[test]
+fn a_client_of_unknown_address_counts_as_another_machine() {
+    let engine = engine();
+    for (network, expected) in [
+        (None, Reach::Public),
+        (Some("192.0.2.0/24"), Reach::Public),
+        (Some("0.0.0.0/0"), Reach::Everything),
+    ] {
+        let builder = network.iter().fold(builder(), |it, text| it.allow(text.parse().unwrap()));
+        let responder = builder.responder(&engine).unwrap();
+        assert_eq!(reach(|path| responder.respond("GET", path, []).status()), expected);
+    }
+}
+
+#[test]
 fn an_allow_list_or_credentials_open_the_rest() {
     let engine = engine();
     let listed = builder().allow("192.0.2.0/24".parse().unwrap()).responder(&engine).unwrap();

@@ -157,7 +157,7 @@ fn an_oversized_query_is_refused_before_it_allocates() {
     run_isolated(|| {
         let (engine, history) = history();
         let builder = Listener::builder().query(Arc::new(history), no_timeout());
-        let responder = builder.responder(&engine).unwrap();
+        let responder = builder.responder(&engine).unwrap().for_peer([127, 0, 0, 1].into());
         // Each case ends with a word from the error message that identifies the exceeded limit.
         for (query, step, limit) in [
             // One operand fits, but not all of them.

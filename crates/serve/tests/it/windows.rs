@@ -39,7 +39,7 @@ fn simulate_day() -> (Engine, Responder, u64) {
     }
     let settings = Settings { clock: Arc::new(clock), ..Settings::default() };
     let builder = Listener::builder().query(Arc::new(history), settings);
-    let responder = builder.responder(&engine).unwrap();
+    let responder = builder.responder(&engine).unwrap().for_peer([127, 0, 0, 1].into());
     (engine, responder, now)
 }
 
@@ -112,7 +112,7 @@ fn no_value_falls_between_the_columns_of_a_heat_map() {
         }
         let settings = Settings { clock: Arc::new(clock), ..Settings::default() };
         let builder = Listener::builder().query(Arc::new(history), settings);
-        let responder = builder.responder(&engine).unwrap();
+        let responder = builder.responder(&engine).unwrap().for_peer([127, 0, 0, 1].into());
         for step in [2, 3, 12] {
             let span = format!("start={}&end={}&step={step}", START + 24, START + 60);
             let map =

@@ -43,7 +43,7 @@ fn answer(
     let builder = Listener::builder().endpoint("/route", move |request| {
         Ok(EndpointAnswer::json(handler(&dashboard, request)?.to_string()))
     });
-    let responder = builder.responder(&engine).unwrap();
+    let responder = builder.responder(&engine).unwrap().for_peer([127, 0, 0, 1].into());
     let response = responder.respond("GET", &format!("/route?range=1h&{parameters}"), []);
     let json: Value = serde_json::from_slice(response.body()).unwrap();
     assert_eq!(response.status(), 200, "{json}");
@@ -94,7 +94,11 @@ fn counters_that_otlp_has_renamed_are_read() {
             Ok(EndpointAnswer::json(handler(&dashboard, request)?.to_string()))
         });
         let path = "/route?range=1m&metric=events_ingested_by_type";
-        let response = builder.responder(&engine).unwrap().respond("GET", path, []);
+        let response = builder.responder(&engine).unwrap().for_peer([127, 0, 0, 1].into()).respond(
+            "GET",
+            path,
+            [],
+        );
         serde_json::from_slice(response.body()).unwrap()
     };
     let (top, series) = (answer(Dashboard::top_entities), answer(Dashboard::timeseries));
@@ -124,7 +128,11 @@ fn the_panels_of_a_counter_read_the_name_that_otlp_gives_it() {
     let _store = EventStoreMetrics::register(&registry).unwrap();
     let engine = test_support::manual_engine(&registry);
     let builder = Listener::builder().query(Arc::new(MemorySource::default()), Settings::default());
-    let response = builder.responder(&engine).unwrap().respond("GET", "/api/v1/bundles", []);
+    let response = builder.responder(&engine).unwrap().for_peer([127, 0, 0, 1].into()).respond(
+        "GET",
+        "/api/v1/bundles",
+        [],
+    );
     let bundles = String::from_utf8_lossy(response.body());
     assert!(bundles.contains(" or rate(allsource_events_ingested_by_type_total[$window])"));
 }

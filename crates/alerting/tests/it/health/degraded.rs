@@ -31,7 +31,7 @@ fn degradation_is_a_warning_and_never_affects_readiness() {
     assert_eq!(issue_texts(&report, "metrics"), ["/data is full"]);
 
     let builder = Listener::builder().health(&fixture.health).bearer_token("secret");
-    let responder = builder.responder(&fixture.engine).unwrap();
+    let responder = builder.responder(&fixture.engine).unwrap().for_peer([127, 0, 0, 1].into());
     let degraded = |path, token: &'static [u8]| {
         let response = responder.respond("GET", path, [("Authorization", token)]);
         assert_eq!(response.status(), 200);

@@ -201,7 +201,8 @@ fn panicking_calls_do_not_use_up_the_query_limit_of_a_responder() {
         .endpoint("/broken", |_| std::panic::resume_unwind(Box::new("a broken endpoint")))
         .endpoint("/working", |_| Ok(tachometer::serve::EndpointAnswer::json("1")))
         .responder(&engine)
-        .unwrap();
+        .unwrap()
+        .for_peer([127, 0, 0, 1].into());
     for _ in 0..MAX_HTTP_QUERIES {
         let call = std::panic::AssertUnwindSafe(|| responder.respond("GET", "/broken", []));
         assert!(std::panic::catch_unwind(call).is_err());

@@ -94,7 +94,7 @@ fn responder_matches_the_listener() {
     let (_registry, engine) = engine();
     let builder = ListenerBuilder::default().query(Arc::new(memory_source()), Settings::default());
     let listener = builder.clone().bind(&engine, "127.0.0.1:0").unwrap();
-    let responder: Responder = builder.responder(&engine).unwrap();
+    let responder: Responder = builder.responder(&engine).unwrap().for_peer([127, 0, 0, 1].into());
     for target in [
         "/api/v1/query?query=a&time=1700000600",
         "/api/v1/query",
@@ -142,7 +142,7 @@ fn a_router_answers_queries_and_reads_forms() {
 fn parses_times_and_durations_and_formats_numbers() {
     let (_registry, engine) = engine();
     let builder = ListenerBuilder::default().query(Arc::new(memory_source()), Settings::default());
-    let responder = builder.responder(&engine).unwrap();
+    let responder = builder.responder(&engine).unwrap().for_peer([127, 0, 0, 1].into());
     let send_request = |parameter: &str, text: &str| {
         let text: String = text.bytes().map(|byte| format!("%{byte:02x}")).collect();
         let target = format!("/api/v1/query?query=1&{parameter}={text}");

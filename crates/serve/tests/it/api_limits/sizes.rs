@@ -66,7 +66,7 @@ fn response_size_is_bounded() {
     let target =
         |query: &str| format!("/api/v1/query_range?query={query}&start=0&end=10999&step=1");
     // Use a responder, so that no write timeout can interrupt the large responses.
-    let responder = builder.clone().responder(&engine).unwrap();
+    let responder = builder.clone().responder(&engine).unwrap().for_peer([127, 0, 0, 1].into());
     let send_request = |query: &str| {
         let response = responder.respond("GET", &target(query), []);
         (response.status(), String::from_utf8_lossy(response.body()).into_owned())
@@ -151,7 +151,7 @@ fn custom_endpoints_need_unreserved_paths_and_bounded_responses() {
         Ok(EndpointAnswer::new("text/plain", text))
     };
     let builder = Listener::builder().endpoint("/huge", huge).endpoint("/echo", echo);
-    let responder = builder.responder(&engine).unwrap();
+    let responder = builder.responder(&engine).unwrap().for_peer([127, 0, 0, 1].into());
     let send_request = |target: &str| {
         let response = responder.respond("GET", target, []);
         (response.status(), String::from_utf8_lossy(response.body()).into_owned())

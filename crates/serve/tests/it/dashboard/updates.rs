@@ -188,7 +188,8 @@ fn stalled_viewer_blocks_neither_other_viewers_nor_stopping() {
 fn responder_returns_a_single_update() {
     let fixture = Fixture::new();
     fixture.step(3.0);
-    let responder: Responder = fixture.builder().responder(&fixture.engine).unwrap();
+    let responder: Responder =
+        fixture.builder().responder(&fixture.engine).unwrap().for_peer([127, 0, 0, 1].into());
     let headers = [("Content-Type", &b"application/x-www-form-urlencoded"[..])];
     let update = responder.respond_with("POST", "/api/v1/live", headers, b"query=level".to_vec());
     assert_eq!(update.status(), 200);
@@ -204,7 +205,8 @@ fn rule_with_a_missing_metric_has_unknown_health_and_a_note() {
     let rules = "groups: [{name: g, rules: [{alert: High, expr: level > 5}, {alert: Odd, expr: levle > 5}]}]";
     fixture.manager.replace([RuleFile::parse("rules.yml", rules).unwrap()]);
     fixture.step(3.0);
-    let responder: Responder = fixture.builder().responder(&fixture.engine).unwrap();
+    let responder: Responder =
+        fixture.builder().responder(&fixture.engine).unwrap().for_peer([127, 0, 0, 1].into());
     let data = |path: &str| {
         let response = responder.respond("GET", path, []);
         serde_json::from_slice::<Value>(response.body()).unwrap()["data"].take()
@@ -238,7 +240,8 @@ fn causes_follow_the_roles_of_labels() {
         let there = registry.scope([(label, "b")]).unwrap();
         let _gauges = [here.gauge("lag", "Lag.").unwrap(), there.gauge("slow", "Slow.").unwrap()];
         fixture.step(0.0);
-        let responder: Responder = fixture.builder().responder(&fixture.engine).unwrap();
+        let responder: Responder =
+            fixture.builder().responder(&fixture.engine).unwrap().for_peer([127, 0, 0, 1].into());
         let response = responder.respond("GET", "/api/v1/live", []);
         let update: Value = serde_json::from_slice(response.body()).unwrap();
         let causes = update["data"]["causes"].as_array().unwrap();
@@ -262,7 +265,8 @@ fn update_groups_alerts_by_cause_and_lists_the_worst() {
     };
     let _gauges: Vec<Gauge> = (1..=50).map(lag).collect();
     fixture.step(0.0);
-    let responder: Responder = fixture.builder().responder(&fixture.engine).unwrap();
+    let responder: Responder =
+        fixture.builder().responder(&fixture.engine).unwrap().for_peer([127, 0, 0, 1].into());
     let update = |form: &str| {
         let response = responder.respond("GET", &format!("/api/v1/live?{form}"), []);
         serde_json::from_slice::<Value>(response.body()).unwrap()["data"].take()

@@ -301,7 +301,8 @@ fn events_endpoint_requires_rules_and_accepts_get_and_head() {
     fixture.step(1.0);
     assert_eq!(events.next().kind, "generation");
     // A `Responder` returns each response whole, without a connection, so it cannot stream.
-    let responder = fixture.builder().responder(&fixture.engine).unwrap();
+    let responder =
+        fixture.builder().responder(&fixture.engine).unwrap().for_peer([127, 0, 0, 1].into());
     assert_eq!(responder.respond("GET", "/api/v1/events", []).status(), 501);
     assert_eq!(responder.respond("GET", "/api/v1/alerts", []).status(), 200);
     drop(listener);

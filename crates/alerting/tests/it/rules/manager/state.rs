@@ -115,7 +115,13 @@ fn the_state_stays_in_memory_until_the_disk_is_usable() {
     assert_eq!(fixture.observed.take().len(), 3, "alerts are still evaluated");
     let error_text = manager.state_trouble().unwrap();
     assert!(error_text.contains("Not a directory"), "{error_text}");
-    let stats = || Responder::new(&fixture.engine).unwrap().respond("GET", "/stats", []);
+    let stats = || {
+        Responder::new(&fixture.engine).unwrap().for_peer([127, 0, 0, 1].into()).respond(
+            "GET",
+            "/stats",
+            [],
+        )
+    };
     let stats = || String::from_utf8(stats().body().to_vec()).unwrap();
     let expected = r#"{"what":"the rule state","reason":"Not a directory"#;
     assert!(stats().contains(expected), "{}", stats());
