@@ -7,9 +7,6 @@ use tachometer_model::external::Baseline;
 use tachometer_model::snapshot::Columns;
 use tachometer_model::snapshot::histogram::HistogramExt as _;
 
-/// A difference of two float sums is a rounding error if it is below this fraction of their size.
-const MAX_ROUNDING_ERROR: f64 = 1e-12;
-
 /// Whether values of the metric `first` can be added to those of `second`.
 pub(super) fn can_add(first: &Definition, second: &Definition) -> bool {
     first.precision == second.precision
@@ -113,6 +110,11 @@ impl Amount {
         if let Amount::Histogram(histogram) = self { Some(histogram) } else { None }
     }
 
+    /// Returns the sum of a histogram's values, or 0 for a counter.
+    pub(super) fn sum_of_values(&self) -> f64 {
+        self.histogram().map_or(0.0, HistogramSnapshot::sum_exported)
+    }
+
     pub(super) fn is_zero(&self) -> bool {
         match self {
             Amount::Integer(count) => *count == 0,
@@ -168,18 +170,20 @@ impl Amount {
         }
     }
 
-    /// Sets the sum of a float histogram's increase to zero if rounding left it slightly negative.
-    /// `self` is the increase, and `total` is the value that it was computed from. A negative
-    /// increase would lower the exported sum, which a scraper would take for a reset.
-    pub(super) fn drop_rounding_error(&mut self, total: &Amount, definition: &Definition) {
-        if let (Amount::Histogram(increase), Amount::Histogram(total)) = (self, total)
-            && let Some(explicit) = increase.explicit()
-            && (-MAX_ROUNDING_ERROR * total.sum_exported().abs()..0.0).contains(&explicit.sum())
-        {
-            let counts = explicit.cumulative().into();
-            let count = explicit.count();
-            *increase = Arc::new(increase.hdr_only().with_explicit(definition, counts, count, 0.0));
+    /// Gives the increase of a float histogram the sum `sum`, and returns the part that must wait
+    /// for a later increase. That is all of it if this increase has no values, or if it is negative
+    /// by less than `max_error`. A scraper would take such a rounding error for a reset.
+    pub(super) fn take_sum(&mut self, sum: f64, max_error: f64, definition: &Definition) -> f64 {
+        let Amount::Histogram(increase) = self else { return 0.0 };
+        let Some(explicit) = increase.explicit() else { return 0.0 };
+        let must_wait = explicit.count() == 0 || (-max_error..0.0).contains(&sum);
+        let (taken, left) = if must_wait { (0.0, sum) } else { (sum, 0.0) };
+        if taken != explicit.sum() {
+            let (counts, count) = (explicit.cumulative().into(), explicit.count());
+            let hdr = increase.hdr_only();
+            *increase = Arc::new(hdr.with_explicit(definition, counts, count, taken));
         }
+        left
     }
 
     /// Converts the value after its metric's definition has changed. An integer counter can become

@@ -67,6 +67,9 @@ pub(super) struct Breakdown {
     /// The start time of the remainder.
     pub(super) created: Duration,
     pub(super) remainder: Amount,
+    /// The part of a float histogram's sum that `remainder` does not have yet, because it may be a
+    /// rounding error. Such errors cancel out over time, whereas real falls add up.
+    withheld_sum: f64,
     pub(super) shares: BTreeMap<Labels, GroupShare>,
     /// The monotonic removal time of each share that was removed within the last handover time.
     removed_at: BTreeMap<Labels, Duration>,
@@ -81,6 +84,7 @@ impl Breakdown {
             total: zero.clone(),
             created,
             remainder: zero.clone(),
+            withheld_sum: 0.0,
             shares: BTreeMap::new(),
             removed_at: BTreeMap::new(),
             former_groups: FormerGroups { amount: zero, changed_at: created, label_number: 0 },
@@ -109,10 +113,11 @@ impl Breakdown {
     }
 
     /// Distributes the increase from the previous total to `total`. `readings` are the series of
-    /// the selected groups.
+    /// the selected groups. Rounding may have changed the sum of `total` by the fraction `max_error`.
     pub(super) fn update(
         &mut self,
         total: Amount,
+        max_error: f64,
         mut readings: BTreeMap<Labels, Reading>,
         now: Moment,
         handover: Duration,
@@ -125,6 +130,8 @@ impl Breakdown {
         // The part of the sum's increase that no share has taken, which goes to the remainder. It
         // is `None` if the sum fell, as it does when a series from another process is reset.
         let mut unassigned = total.since(&self.total);
+        // An empty histogram has no sum, so `unassigned` would lose some of the rounding errors.
+        let mut unassigned_sum = total.sum_of_values() - self.total.sum_of_values();
         let mut has_removals = false;
         removed_at.retain(|_, since| !is_handover_over(*since));
         shares.retain(|labels, share| {
@@ -138,6 +145,7 @@ impl Breakdown {
                 let increase = increase.as_ref().unwrap_or(&reading.amount);
                 share.exported.add(increase, definition);
                 unassigned = unassigned.take().and_then(|rest| rest.since(increase));
+                unassigned_sum -= increase.sum_of_values();
             }
 
             let should_remove = reading.is_none() && share.frozen_at.is_some_and(is_handover_over);
@@ -167,7 +175,9 @@ impl Breakdown {
         }
 
         if let Some(mut increase) = unassigned {
-            increase.drop_rounding_error(&total, definition);
+            let max_error = max_error * total.sum_of_values().abs();
+            self.withheld_sum =
+                increase.take_sum(self.withheld_sum + unassigned_sum, max_error, definition);
             self.remainder.add(&increase, definition);
         }
         self.total = total;

@@ -213,6 +213,13 @@ impl Plan {
         }
     }
 
+    /// Returns the fraction by which rounding may have changed the last sum of float histograms
+    /// that has these `labels`, or 0 for another kind of metric.
+    pub(super) fn max_error(&self, definition: &Definition, labels: &Labels) -> f64 {
+        let last = self.float_sums.get(&definition.name).and_then(|sums| sums.get(labels));
+        last.map_or(0.0, |last| last.max_error)
+    }
+
     /// Returns the sums. A [`Splitter`](super::split::Splitter) replaces the sums over groups.
     /// `previous` is the reader's last result.
     pub(super) fn columns(&mut self, state: &SumState, previous: Option<&Columns>) -> Columns {
@@ -246,7 +253,7 @@ impl Plan {
                         row.histogram = Arc::new(rest);
                     }
                     if let (Some(last), Some(explicit)) = (last, row.histogram.explicit())
-                        && let max_error = last.max_error(&row.histogram, parts.len())
+                        && let max_error = last.update_max_error(&row.histogram, parts.len())
                         && last.hides_rounding(explicit.sum(), max_error, later_baseline)
                     {
                         let (counts, count) = (explicit.cumulative().into(), explicit.count());
@@ -340,18 +347,22 @@ struct LastSum {
     value: f64,
     /// The most live parts that a sum of histograms has had.
     most_parts: usize,
+    /// The last result of [`LastSum::update_max_error`].
+    max_error: f64,
 }
 
 impl LastSum {
     /// Returns the fraction by which rounding can lower the sum of `histogram`, which has `parts`.
-    fn max_error(&mut self, histogram: &HistogramSnapshot, parts: usize) -> f64 {
+    fn update_max_error(&mut self, histogram: &HistogramSnapshot, parts: usize) -> f64 {
         self.most_parts = self.most_parts.max(parts);
-        if histogram.is_hdr_complete() {
-            return MAX_ROUNDING_ERROR;
-        }
-        // The omitted values may be negative, so a fall may be real. Each part is rounded once, and
-        // the ended parts and the baselines add a few more roundings.
-        f64::EPSILON * (self.most_parts + 64) as f64
+        self.max_error = if histogram.is_hdr_complete() {
+            MAX_ROUNDING_ERROR
+        } else {
+            // The omitted values may be negative, so a fall may be real. Each part is rounded once,
+            // and the ended parts and the baselines add a few more roundings.
+            f64::EPSILON * (self.most_parts + 64) as f64
+        };
+        self.max_error
     }
 
     /// Returns `true` if the last value must be exported again, because `sum` is below it by less

@@ -225,7 +225,8 @@ impl Splitter {
                 breakdown.unwrap_or_else(|| Breakdown::new(definition, sum.created()));
             let readings = readings.remove(&sum.labels).unwrap_or_default();
             let total = Amount::read(definition, columns, sum.value_index);
-            breakdown.update(total, readings, now, handover);
+            let max_error = metric.plan.max_error(definition, &sum.labels);
+            breakdown.update(total, max_error, readings, now, handover);
 
             let mut entry = derived_series(definition, sum.labels.clone(), breakdown.created);
             if sum.start_time().is_none() {

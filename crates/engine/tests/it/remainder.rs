@@ -140,3 +140,52 @@ fn only_groups_that_come_after_the_declaration_start_at_zero() {
         assert_eq!(Vec::from_iter(counts.into_values()), expected);
     }
 }
+
+/// Returns the sum of the remainder's values at each of 200 exports. Before each, the `worst` group
+/// records `of_worst` of the export's number, and another group records `of_other`.
+fn sums_of_remainder(of_worst: fn(u32) -> f64, of_other: fn(u32) -> f64) -> Vec<f64> {
+    let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1_000)));
+    let setting = Worst::new("group", 1).by("lag").handover(Duration::ZERO);
+    let builder = Engine::builder().registry(&registry).manual(&clock);
+    let engine = builder.export_worst(setting).start().unwrap();
+    let mut sums = LabelSums::new(&engine.handle(), &SumOver::new());
+    let [(worst, _lag), (other, _other_lag)] = [("a", 9.0), ("b", 1.0)].map(|(group, value)| {
+        let scope = registry.scope([("group", group)]).unwrap();
+        let lag = scope.gauge("lag", "Lag.").unwrap();
+        lag.set(value);
+        (scope.metric("change", "Changes.").float_histogram(&[1.0]).unwrap(), lag)
+    });
+    sums.combine(&engine.refresh());
+    let export = |number| {
+        worst.record(of_worst(number));
+        other.record(of_other(number));
+        clock.advance(Duration::from_secs(1));
+        let snapshot = sums.combine(&engine.refresh());
+        match snapshot.select("change", &[("remainder", "true")]).next().unwrap().value {
+            Value::Histogram(histogram) => histogram.sum_exported(),
+            other => panic!("{other:?}"),
+        }
+    };
+    (0..200).map(export).collect()
+}
+
+#[test]
+fn small_negative_values_lower_the_remainder_of_a_large_sum() {
+    let large = |number| if number == 0 { 5e12 } else { 0.0 };
+    let expected = Vec::from_iter((1..=200).map(|count| -3.0 * f64::from(count)));
+    assert_eq!(sums_of_remainder(large, |_| -3.0), expected);
+
+    // Each of these values could be a rounding error of the whole sum, but ten together cannot.
+    for (count, sum) in (1..).zip(sums_of_remainder(large, |_| -1.0 / 64.0)) {
+        assert!((sum + f64::from(count) / 64.0).abs() < 10.0 / 64.0, "{sum} after {count}");
+    }
+}
+
+#[test]
+fn rounding_neither_lowers_the_remainder_nor_adds_up_in_it() {
+    // The HDR buckets omit the tiny value, as they would a negative one.
+    let of_worst = |number| if number == 0 { 1e-7 / 3.0 } else { f64::from(number) / 7.0 };
+    let sums = sums_of_remainder(of_worst, |number| if number == 0 { 1e6 / 3.0 } else { 0.0 });
+    assert!(sums.is_sorted(), "{sums:?}");
+    assert!(sums[199] - sums[0] < 4.0 * f64::EPSILON * sums[0], "{sums:?}");
+}
