@@ -1,11 +1,12 @@
-//! Prometheus counts all errors of a group that is being promoted.
+//! Prometheus and the history count all errors of a group that is being promoted.
 
-use super::Leader;
+use super::{Host, Leader};
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::Command;
 use std::time::Duration;
 use tachometer::facade::consensus::{Groups, Reply};
-use tachometer::{Engine, ManualClock, Registry, Snapshot, Value};
+use tachometer::query::{Answer, Query};
+use tachometer::{Clock as _, Engine, History, ManualClock, Registry, Snapshot, Value};
 use tachometer_engine::columns::{LabelSums, SumOver};
 use tachometer_engine::runtime::EngineExt as _;
 use test_support::{folders, run_isolated};
@@ -74,6 +75,24 @@ fn each_error_is_an_increase_between_two_scrapes() {
             }
             assert_eq!(increase, 1_000, "{scrapes:?}");
         }
+    });
+}
+
+#[test]
+fn each_error_is_an_increase_in_the_history() {
+    Host::with(1, |host| {
+        let history = History::builder().start(&host.engine).unwrap();
+        for (seconds, reply) in [(5, Reply::Served), (10, Reply::Failed), (100, Reply::Served)] {
+            host.run(seconds, |_, leader| (0..20).for_each(|_| leader.write(reply)));
+            assert_eq!(host.count(["promoted"]), [u64::from(reply == Reply::Failed)]);
+        }
+        let query = Query::parse(r#"sum(increase(raft_requests_total{result="error"}[1h]))"#);
+        let now_ms = host.clock.now().unix.as_millis() as i64;
+        let answer = query.unwrap().instant(&history, now_ms, &Default::default()).unwrap();
+        let Answer::Vector(sums) = answer else { panic!("{answer:?}") };
+        // `increase` extrapolates beyond the ends of a series, here by up to a second at each.
+        let increase = sums[0].value.as_float().unwrap();
+        assert!((1_000.0..1_200.0).contains(&increase), "{increase}");
     });
 }
 
