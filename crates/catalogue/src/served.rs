@@ -12,7 +12,9 @@ use std::time::Duration;
 use tachometer_engine::declare::{Alert, Series, Severity};
 
 pub use crate::raft::clients::{LATE_REQUESTS, groups_and_canaries, portable_late_rules};
-pub use crate::raft::counts::{PROMOTED_REPLICAS, raft_group_bundles, unserved_groups};
+pub use crate::raft::counts::{
+    PROMOTED_REPLICAS, raft_group_bundles, requests_elsewhere, unserved_groups,
+};
 
 /// A service pages if over this share of the requests of the last 15 s suffer. The one-minute share
 /// can miss an outage: waiting clients send little, so most of the minute's requests may be the
@@ -158,14 +160,14 @@ impl RequestSeries {
     }
 
     /// Returns PromQL for the number of requests that ended in `window`, began to stream or still
-    /// hang, summed over the labels in `nodes`.
-    pub fn all(&self, nodes: &str, window: &str) -> String {
+    /// hang, summed over the labels in `nodes`. It includes those that are counted `elsewhere`.
+    pub fn all(&self, elsewhere: Option<String>, nodes: &str, window: &str) -> String {
         let hanging = match &self.hanging {
             Hanging::Counters(_) => None,
             Hanging::Gauges(gauges) => Some(format!("({gauges})")),
         };
         let others = hanging.into_iter().chain(self.not_ended(self.given_up(nodes, window)));
-        self.all_with(others, nodes, window)
+        self.all_with(others.chain(elsewhere), nodes, window)
     }
 
     /// Returns `given_up`, unless those requests are among the ended ones.
@@ -214,17 +216,18 @@ pub(crate) struct Service {
 
 /// Builds the template of a sentence such as "35% of the recent writes were failing or late." The
 /// arguments are [`Service::recorded_as`], and a template for the requests of the alert's
-/// operation.
+/// operation. That template can use `$of`, which has the matchers for the alert's labels.
 ///
 /// The way in which the requests suffer is not a label of the alert, because a change of label
 /// would begin a new alert.
 macro_rules! description {
-    ($recorded_as:literal, $requests:literal) => {
+    ($recorded_as:literal, $requests:expr) => {
         concat!(
+            r#"{{ $of := "" }}{{ range $name, $text := $labels }}{{ if ne $name "__name__" }}"#,
+            r#"{{ $of = printf "%s%s=%q," $of $name $text }}{{ end }}{{ end }}"#,
             "{{ $value | humanizePercentage }} of the recent ",
             $requests,
-            r#" were {{ $of := "" }}{{ range $name, $text := $labels }}{{ if ne $name "__name__" }}"#,
-            r#"{{ $of = printf "%s%s=%q," $of $name $text }}{{ end }}{{ end }}"#,
+            " were ",
             r#"{{ range $nth, $way := printf "sort_desc(sum by (how) (sum_over_time("#,
             $recorded_as,
             r#"_suffering:increase15s{%s}[1m])))" $of | query }}"#,

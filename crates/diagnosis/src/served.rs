@@ -4,7 +4,7 @@
 use crate::evidence::Evidence;
 use crate::latency::move_limit;
 use crate::{Run, Samples};
-use tachometer_catalogue::served::{OUTAGE_SHARE, groups_and_canaries, share};
+use tachometer_catalogue::served::{OUTAGE_SHARE, groups_and_canaries, requests_elsewhere, share};
 use tachometer_catalogue::thresholds::{DEFAULT_LATENCY, FAILED_SHARE};
 use tachometer_query::syntax::Inspect as _;
 use tachometer_query::{Query, QueryError};
@@ -30,11 +30,15 @@ fn suffering_shares(
     run: Run<'_>,
 ) -> Result<Samples, QueryError> {
     let shortest = u64::from(WINDOW_INTERVALS) * evidence.interval.seconds as u64;
-    let window = format!("{}s", seconds.max(shortest));
+    let seconds = seconds.max(shortest);
+    let window = format!("{seconds}s");
     let nodes = evidence.roster.roles.nodes();
+    let [groups, canaries] = groups_and_canaries(&window);
+    let of_groups = evidence.roster.has_remainder().then(|| requests_elsewhere(&nodes, seconds));
     let mut shares = Vec::new();
-    for requests in groups_and_canaries(&window) {
-        let text = share(&requests.suffering(&nodes, &window), &requests.all(&nodes, &window));
+    for (requests, elsewhere) in [(groups, of_groups), (canaries, None)] {
+        let all = requests.all(elsewhere, &nodes, &window);
+        let text = share(&requests.suffering(&nodes, &window), &all);
         shares.extend(run(&expecting(evidence.limits.request, &text)?)?);
     }
     Ok(shares)

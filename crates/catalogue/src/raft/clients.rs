@@ -46,7 +46,15 @@ pub(crate) fn service() -> Service {
         page: ("RaftClientsUnserved", "Clients are not served"),
         warning: ("RaftClientsDegraded", "Some clients are not served"),
         component: "consensus",
-        description: description!("raft:requests", "{{ $labels.operation }}s"),
+        description: description!(
+            "raft:requests",
+            concat!(
+                r#"{{ $labels.operation }}s{{ range printf "raft:requests:increase15s{%s} "#,
+                "and ignoring (operation) raft:group_voter_unpromoted:info ",
+                r#"unless raft:group_requests_elsewhere:increase15s" $of | query }}"#,
+                " on the nodes that have promoted the group{{ end }}",
+            )
+        ),
         action: "Check the other alerts of this group, and the errors in the application's log.",
     }
 }

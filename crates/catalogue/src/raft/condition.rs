@@ -8,10 +8,10 @@
 use super::counts::CountRules;
 use super::leader::{RecordsLeadership as _, often_unavailable, paused_leader, unstable_leader};
 use super::queries::{
-    LIMITS, applies_in_time, awaited_followers, failing_proposals, logs_lost, nodes_without_log,
-    outlying_stages, reads_failing, slow_disks, slow_writes_description, slower_than_peers,
-    slowest_applies, spare_nodes, split_brain, stages_within_commits, typical, unless_served,
-    while_served,
+    LIMITS, applies_in_time, awaited_followers, failing_proposals, hidden_members, logs_lost,
+    nodes_without_log, outlying_stages, reads_failing, slow_disks, slow_writes_description,
+    slower_than_peers, slowest_applies, spare_nodes, split_brain, stages_within_commits, typical,
+    unless_served, while_served,
 };
 use super::{RaftGroupsMetrics, RaftMetrics, RaftOperationMetrics, WriteStage};
 use crate::continuity::{
@@ -54,6 +54,7 @@ bundle! {
             => asks("Is the node a member of its group?"), titled("Member"), combined(Max), states(YES_NO),
                step("raft:node_without_log:info", nodes_without_log()),
                step("raft:spare_nodes:count", spare_nodes()),
+               step("raft:group_members_hidden:info", hidden_members()),
                alert(Alert::when("RaftLogsLost", logs_lost())
                    .hold(Duration::from_secs(15))
                    .severity(Severity::Critical)

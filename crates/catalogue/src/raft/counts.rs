@@ -13,6 +13,7 @@
 //! replaced in turn, that hand their groups over, or that share no group.
 
 use super::queries::unless_learner;
+use super::rows::OTHER_GROUPS;
 use crate::served::node_labels;
 use tachometer_engine::declare::{Bundle, Series};
 use tachometer_support::late::{MEMORY_SECONDS, RESTART_HOURS};
@@ -31,17 +32,25 @@ const DEMOTED: &str = "raft:group_demoted:info";
 /// The [`PROMOTED`] replicas whose group is known to have a serving leader, because all groups of
 /// their node have one.
 pub(super) const SERVED: &str = "raft:group_served:info";
-/// The groups whose own series are incomplete: some voter does not export them, or a node has just
-/// begun or ceased to.
+/// The groups that have series of their own, but not on all of their voters.
+const INCOMPLETE: &str = "raft:group_voter_unpromoted:info";
+/// The groups whose own series are [`INCOMPLETE`], or that a node has just begun or ceased to export.
 pub(super) const PARTIAL: &str = "raft:group_partly_promoted:info";
 /// The share of the last minute in which a promoted replica served its group, if that share is low
 /// and it has been the leader throughout.
 pub(super) const INTERRUPTED: &str = "raft:group_rarely_served:ratio1m";
 /// The [`PROMOTED`] replicas whose group is known to have a leader that has not promoted it.
 const FOLLOWED: &str = "raft:group_leader_unpromoted:info";
-/// For each group and operation of the [`FOLLOWED`] replicas, the requests of the last 15 s in the
-/// shared series. The leader's requests are among those, so counting all of them as the group's own
-/// cannot overstate its share of bad requests.
+/// For each group and operation, the requests of the last 15 s that may be its own, although they
+/// are counted under other labels. Counting them all cannot overstate the share of bad requests.
+///
+/// - For a group of [`FOLLOWED`] replicas, these are the requests in the shared series, which
+///   include the leader's.
+/// - For the shared series, these are the good requests of the [`INCOMPLETE`] groups, whose bad
+///   ones may be in the shared series of another node.
+///
+/// A group that its leader has promoted gets none, although followers may serve some of its
+/// requests. All other groups' requests would hide even an outage of that group.
 pub(super) const ELSEWHERE: &str = "raft:group_requests_elsewhere:increase15s";
 /// When each `member` was last seen to share a group with each `peer`, itself included.
 const LISTED: &str = "raft:groups_peer_listed:timestamp_seconds";
@@ -62,7 +71,7 @@ const LEADS: &str = "(raft_isr_size > 0 and raft_quorum_absent_seconds == 0)";
 pub(super) struct CountRules;
 
 impl CountRules {
-    pub const NAMES: &[&str] = &[SERVED, PARTIAL, INTERRUPTED, ELSEWHERE];
+    pub const NAMES: &[&str] = &[SERVED, INCOMPLETE, PARTIAL, INTERRUPTED, ELSEWHERE];
 }
 
 /// Lets a declaration in `bundle!` say `records_counts()`.
@@ -74,27 +83,8 @@ pub(super) trait RecordsCounts {
 impl RecordsCounts for Series {
     fn records_counts(self) -> Series {
         let nodes = node_labels();
-        let unmissed = format!(
-            "(raft_groups{{condition=\"no_quorum\"}} > 0) + ignoring (condition, member) group_right () 0 * raft_groups_expected \
-             - ignoring ({nodes}) group_left () sum without (follower, {nodes}) \
-             (label_replace(raft_groups_awaiting, \"member\", \"$1\", \"follower\", \"(.*)\")) > 0"
-        );
-        // A promoted replica counts as served if its node's counts show no unserved group. Those
-        // counts can mislead: a leader may count a replica that is stopped or does not exist yet,
-        // which then cancels out an unserved one. So exclude nodes with stopped replicas, and
-        // leaders that have their quorum, whose own `raft_serving` decides.
-        let served = format!(
-            "{PROMOTED} and ignoring (group, remainder, member) ({UNSERVED} == 0 unless {UNMISSED} \
-             unless ignoring (condition, member) raft_groups{{condition=\"stopped\"}} > 0) \
-             unless {LEADS}"
-        );
-        let unless_learner = unless_learner("");
-        // Each voter counts as 1 and any other replica as 0, so that a group without a promoted
-        // voter has a sum too.
         let partial = format!(
-            "group without ({nodes}) ({PROMOTED} unless {PROMOTED} offset 5s or {DEMOTED}) \
-             or sum without ({nodes}) ({PROMOTED} unless raft_member == 0 {unless_learner} or 0 * {PROMOTED}) \
-             < max without ({nodes}) (raft_cluster_size)"
+            "group without ({nodes}) ({PROMOTED} unless {PROMOTED} offset 5s or {DEMOTED}) or {INCOMPLETE}"
         );
         // A replica that was demoted and promoted again counted the time between in the shared
         // series. Its own counter then understates its service, so its gauge has to agree.
@@ -103,21 +93,10 @@ impl RecordsCounts for Series {
              and changes(raft_current_term[1m]) == 0 and max_over_time(raft_serving[20s]) == 1 \
              unless (last_over_time({DEMOTED}[1m]) unless avg_over_time(raft_serving[1m]) < 0.5))"
         );
-        // A follower's word that it has a leader counts only if other nodes are visible. A node that
-        // sees only its own series judges its own clients, as it does without shared series.
-        let followed = format!(
-            "({SERVED} or {PROMOTED} and raft_quorum_absent_seconds == 0 and ignoring (group, remainder) \
-             (raft_groups_shares and ignoring ({nodes}) count without ({nodes}) (raft_groups_shares) > 1)) \
-             unless ignoring ({nodes}) {LEADS}"
-        );
-        // The leader's requests stay in the window of the shared series for 15 s after it has
-        // promoted the group.
-        let elsewhere = format!(
-            "sum without (result, {nodes}) (0 * last_over_time({FOLLOWED}[15s]) \
-             * ignoring (operation, result) group_right () raft_requests_total) \
-             + ignoring (group, remainder) group_left () sum without (group, remainder) (sum without (result, {nodes}) \
-             (increase(raft_requests_total{{remainder=\"true\", result=~\"ok|error|cancelled\"}}[15s])))"
-        );
+        // The windows here must be as long as those of the suffering requests. With a longer one,
+        // such as that of `PARTIAL`, a page after a start would wait for it to fill.
+        let [followed_lately, incomplete_lately] =
+            [FOLLOWED, INCOMPLETE].map(|series| format!("last_over_time({series}[15s])"));
         // `topk` picks one ID for each node. A node with several IDs would otherwise make the join
         // fail, and with it the rule for all other nodes.
         let listed = format!(
@@ -137,19 +116,99 @@ impl RecordsCounts for Series {
             as_peer(SEEN)
         );
         self.step(UNSERVED, unserved_groups(&nodes))
-            .step(UNMISSED, unmissed)
+            .step(UNMISSED, unmissed(&nodes))
             .step(PROMOTED, PROMOTED_REPLICAS)
             .step(DEMOTED, format!("{PROMOTED} offset 5s unless {PROMOTED}"))
-            .step(SERVED, served)
+            .step(SERVED, served(PROMOTED, UNSERVED, UNMISSED))
+            .step(INCOMPLETE, incomplete(PROMOTED, &nodes))
             .step(PARTIAL, partial)
             .step(INTERRUPTED, interrupted)
-            .step(FOLLOWED, followed)
-            .step(ELSEWHERE, elsewhere)
+            .step(FOLLOWED, followed(SERVED, PROMOTED, &nodes))
+            .step(ELSEWHERE, elsewhere(&followed_lately, &incomplete_lately, &nodes, "15s"))
             .step(LISTED, listed)
             .step(SEEN, format!("max without (peer) ({LISTED})"))
             .step(FEWEST_VOTERS, fewest_voters)
             .step(GONE, gone)
     }
+}
+
+/// Returns the expression of [`UNMISSED`].
+fn unmissed(nodes: &str) -> String {
+    format!(
+        "(raft_groups{{condition=\"no_quorum\"}} > 0) + ignoring (condition, member) group_right () 0 * raft_groups_expected \
+         - ignoring ({nodes}) group_left () sum without (follower, {nodes}) \
+         (label_replace(raft_groups_awaiting, \"member\", \"$1\", \"follower\", \"(.*)\")) > 0"
+    )
+}
+
+/// Returns the expression of [`SERVED`].
+///
+/// A promoted replica counts as served if its node's counts show no unserved group. Those counts
+/// can mislead: a leader may count a replica that is stopped or does not exist yet, which then
+/// cancels out an unserved one. So this excludes nodes with stopped replicas, and leaders that have
+/// their quorum, whose own `raft_serving` decides.
+fn served(promoted: &str, unserved: &str, unmissed: &str) -> String {
+    format!(
+        "{promoted} and ignoring (group, remainder, member) ({unserved} == 0 unless {unmissed} \
+         unless ignoring (condition, member) raft_groups{{condition=\"stopped\"}} > 0) \
+         unless {LEADS}"
+    )
+}
+
+/// Returns the expression of [`INCOMPLETE`].
+fn incomplete(promoted: &str, nodes: &str) -> String {
+    let unless_learner = unless_learner("");
+    // Each voter counts as 1 and any other replica as 0, so that a group without a promoted voter
+    // has a sum too.
+    format!(
+        "sum without ({nodes}) ({promoted} unless raft_member == 0 {unless_learner} or 0 * {promoted}) \
+         < max without ({nodes}) (raft_cluster_size)"
+    )
+}
+
+/// Returns the expression of [`FOLLOWED`].
+///
+/// A follower's word that it has a leader counts only if other nodes are visible. A node that sees
+/// only its own series judges its own clients, as it does without shared series.
+fn followed(served: &str, promoted: &str, nodes: &str) -> String {
+    format!(
+        "({served} or {promoted} and raft_quorum_absent_seconds == 0 and ignoring (group, remainder) \
+         (raft_groups_shares and ignoring ({nodes}) count without ({nodes}) (raft_groups_shares) > 1)) \
+         unless ignoring ({nodes}) {LEADS}"
+    )
+}
+
+/// Returns the expression of [`ELSEWHERE`] for `window`. `followed` and `incomplete` must cover
+/// that whole window, because requests stay in it after their group is promoted.
+fn elsewhere(followed: &str, incomplete: &str, nodes: &str, window: &str) -> String {
+    let of_groups = format!(
+        "sum without (result, {nodes}) (0 * {followed} \
+         * ignoring (operation, result) group_right () raft_requests_total) \
+         + ignoring (group, remainder) group_left () sum without (group, remainder) (sum without (result, {nodes}) \
+         (increase(raft_requests_total{{remainder=\"true\", result=~\"ok|error|cancelled\"}}[{window}])))"
+    );
+    let of_incomplete = format!(
+        "sum without (group) (0 * {incomplete} + ignoring (operation) group_right () sum without (result, {nodes}) \
+         (increase(raft_requests_total{{remainder=\"\", result=~\"ok|cancelled\"}}[{window}])))"
+    );
+    format!(
+        "{of_groups} or label_replace(label_replace({of_incomplete}, \
+         \"group\", \"{OTHER_GROUPS}\", \"\", \"\"), \"remainder\", \"true\", \"\", \"\")"
+    )
+}
+
+/// Returns PromQL for the requests of the last `seconds` that may be a group's own, although they
+/// are counted under other labels. It is what the alerts record, but needs no recording rules.
+pub fn requests_elsewhere(nodes: &str, seconds: u64) -> String {
+    let (window, step) = (format!("{seconds}s"), seconds.div_ceil(15));
+    // A subquery's last step can be older than the newest samples.
+    let lately =
+        |series: String| format!("({series} or last_over_time(({series})[{window}:{step}s]))");
+    let promoted = PROMOTED_REPLICAS;
+    let [unserved, unmissed] =
+        [unserved_groups(nodes), unmissed(nodes)].map(|it| format!("({it})"));
+    let followed = followed(&served(promoted, &unserved, &unmissed), promoted, nodes);
+    elsewhere(&lately(followed), &lately(incomplete(promoted, nodes)), nodes, &window)
 }
 
 /// Selects the `series` in each node's last sample. Remote write can end a dead node's series one

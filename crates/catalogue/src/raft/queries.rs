@@ -8,7 +8,7 @@
 use super::counts::SERVED;
 use crate::continuity::{DIVIDED, several_leaders};
 use crate::hotstuff2::limits::{EXECUTION_SHARE, WRITE_SHARE, within_view};
-use crate::labels::ALERT_LABELS;
+use crate::labels::{ALERT_LABELS, GROUP_LABELS};
 use crate::quantile_query;
 use crate::served::node_labels;
 use crate::thresholds::{AWAITED_SHARE, FAILED_SHARE, Latencies, PEER_RATIO, WAITED_SHARE};
@@ -110,8 +110,26 @@ pub(super) fn spare_nodes() -> String {
     )
 }
 
+/// Returns PromQL for the groups of the [`nodes_without_log`] that may still have a member, whose
+/// series are part of its node's remainder.
+///
+/// That is ruled out only if all former voters are accounted for: each still has series of its own,
+/// or its node has no remainder with a log. Each of them adds its share of the former voters, and
+/// the limit for the sum is 1, with room for rounding.
+pub(super) fn hidden_members() -> String {
+    let (nodes, groups) = (node_labels(), GROUP_LABELS.join(", "));
+    let with_log = "raft_commit_index{remainder!=\"\"} > 0";
+    format!(
+        "group without ({nodes}) (raft:node_without_log:info) \
+         and ignoring ({groups}, remainder) group without ({nodes}) ({with_log}) \
+         unless sum without ({nodes}) (1 / (max_over_time(raft_cluster_size[10m]) > 0) \
+         and max_over_time(raft_member[10m]) == 1 unless (max_over_time(raft_member[10m]) \
+         unless raft_member and ignoring ({groups}, remainder) {with_log})) > 0.999"
+    )
+}
+
 /// Returns the condition of `RaftLogsLost`: the [`nodes_without_log`] whose group had members in
-/// the last ten minutes.
+/// the last ten minutes, unless it may have [`hidden_members`].
 ///
 /// After that, the group looks like a new one, so the alert reads its own `ALERTS` series to keep
 /// firing. If the group had several voters, more than one must have been seen, because a node that
@@ -120,9 +138,9 @@ pub(super) fn logs_lost() -> String {
     let nodes = node_labels();
     format!(
         "raft:node_without_log:info and ignoring ({ALERT_LABELS}, {nodes}) \
-         (count without ({nodes}) (max_over_time(raft_member[10m]) == 1) > 1 unless raft:spare_nodes:count \
-         or max without ({nodes}) (max_over_time(raft_cluster_size[10m]) and max_over_time(raft_member[10m]) == 1) == 1 \
-         or last_over_time(ALERTS{{alertname=\"RaftLogsLost\"}}[10m]))"
+         ((count without ({nodes}) (max_over_time(raft_member[10m]) == 1) > 1 unless raft:spare_nodes:count \
+         or max without ({nodes}) (max_over_time(raft_cluster_size[10m]) and max_over_time(raft_member[10m]) == 1) == 1) \
+         unless raft:group_members_hidden:info or last_over_time(ALERTS{{alertname=\"RaftLogsLost\"}}[10m]))"
     )
 }
 

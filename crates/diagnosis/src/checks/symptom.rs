@@ -311,7 +311,11 @@ impl GroupFindings<'_> {
             (with(|it| it.failed_requests > ERROR_SHARE), with(|it| it.late_requests > 0.0));
         let affected = if failing.is_empty() { &late } else { &failing };
         let of_group = self.explain(Symptom::Consensus, leader);
-        if self.serving.is_none() || self.is_saturated {
+        let is_vague = |finding: &Finding| finding.strength == Undecided && finding.node.is_none();
+        // If only the counts show a leader, a finding about a node may still concern that leader.
+        let is_served = self.serving.is_some()
+            || self.is_served_by_counts() && of_group.as_ref().is_none_or(is_vague);
+        if !is_served || self.is_saturated {
             return of_group;
         }
         if affected.is_empty() {
@@ -323,10 +327,7 @@ impl GroupFindings<'_> {
             };
             // Also drop an undecided finding that names no node. The alert keeps firing after the
             // requests have recovered, and a steady group must not be said to lack progress.
-            let is_vague = |finding: &Finding| {
-                is_steady && finding.strength == Undecided && finding.node.is_none()
-            };
-            return (of_group.filter(|finding| !is_tolerated(finding) && !is_vague(finding)))
+            return (of_group.filter(|it| !(is_tolerated(it) || is_steady && is_vague(it))))
                 .or_else(|| Some(Finding::lingering(leader, Unexplained::PastRequests)));
         }
         // Suspect the leader and the affected nodes. A fault of another node counts only during the
@@ -350,6 +351,17 @@ impl GroupFindings<'_> {
         };
         let nodes = affected.iter().map(|replica| replica.id.clone()).collect();
         Some(Finding::unexplained(leader, Unexplained::Requests { nodes, harm }))
+    }
+
+    /// Whether only followers have promoted the group, and all groups of their nodes are served.
+    fn is_served_by_counts(&self) -> bool {
+        self.replicas.values().all(|replica| {
+            let remainder = self.evidence.remainder(&replica.cluster, &replica.id);
+            replica.promoted.is_some()
+                && replica.followers.is_empty()
+                && replica.quorum_absent == 0.0
+                && remainder.is_some_and(|(_, counts)| !counts.lacks_leader())
+        })
     }
 
     /// Whether `finding` is about storage that is slower than its peers' but within its limits.

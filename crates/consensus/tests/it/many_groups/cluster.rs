@@ -106,7 +106,8 @@ impl Cluster {
     }
 
     /// Starts a replica of a group whose first members were these `voters`, and its node if that is new.
-    pub fn start(&mut self, (group, id): Place, voters: [u64; 3]) {
+    /// Without any voters, the replica has no log, and waits to be added.
+    pub fn start<const N: usize>(&mut self, (group, id): Place, voters: [u64; N]) {
         let config = Config {
             election_tick: ELECTION_TICKS,
             heartbeat_tick: 2,

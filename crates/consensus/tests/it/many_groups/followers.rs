@@ -1,4 +1,4 @@
-//! A group whose requests fail on a follower, so that only this follower promotes it.
+//! A group whose requests end on several nodes, of which only some promote it.
 
 use super::cluster::{Cluster, name};
 use std::collections::BTreeSet;
@@ -27,10 +27,16 @@ fn assert_only_follower_promotes(cluster: &Cluster) {
 fn a_few_failures_do_not_page_before_or_after_the_leader_promotes_the_group() {
     Cluster::with(|cluster| {
         start(cluster);
-        write(cluster, 19, 35);
-        assert_only_follower_promotes(cluster);
-        cluster.pin_on_node((0, 1));
-        write(cluster, 19, 30);
+        for second in 0..65 {
+            if second == 35 {
+                assert_only_follower_promotes(cluster);
+                cluster.pin_on_node((0, 1));
+            }
+            write(cluster, 19, 1);
+            if second % 3 == 2 {
+                assert!(cluster.survey().faults.is_empty(), "{second}: {:?}", cluster.survey());
+            }
+        }
         assert!(cluster.report.pages.is_empty(), "{:?}", cluster.report);
     });
 }
@@ -55,6 +61,65 @@ fn many_failures_page_with_their_share_of_all_requests() {
         assert_eq!(cluster.wait_for_page(0), BTreeSet::from([&*name(0)]));
         write(cluster, 3, 45);
         let description = &cluster.report.firing["RaftClientsUnserved"];
-        assert!(description.starts_with("25% of the recent writes"), "{description}");
+        assert_eq!(description, "25% of the recent writes were failing.");
+        let [fault] = &cluster.survey().faults[..] else { panic!("{:?}", cluster.survey()) };
+        assert_eq!(fault.groups, [name(0)]);
+        let text = fault.diagnosis().text;
+        assert!(text.contains("fails up to 100 % of its writes or reads on node 2"), "{text}");
+    });
+}
+
+#[test]
+fn a_few_failures_in_the_shared_series_do_not_page_if_the_good_requests_are_promoted() {
+    Cluster::with(|cluster| {
+        // The follower fails writes in more groups than it promotes.
+        for group in 0..5 {
+            cluster.create(group, [1, 2, 3]);
+            cluster.pin_on_node((group, 1));
+        }
+        cluster.wait(3);
+        for _ in 0..35 {
+            for group in 0..5 {
+                cluster.reply((group, 1), 19, Reply::Served);
+                cluster.reply((group, 2), 1, Reply::Failed);
+            }
+            cluster.wait(1);
+        }
+        assert_eq!(cluster.groups_in("raft_groups_promoted", "promoted").len(), 5 + 3);
+        assert!(cluster.report.pages.is_empty(), "{:?}", cluster.report);
+        assert!(cluster.survey().faults.is_empty(), "{:?}", cluster.survey());
+    });
+}
+
+#[test]
+fn a_busy_group_that_all_nodes_have_promoted_hides_no_failures_in_the_shared_series() {
+    Cluster::with(|cluster| {
+        (0..5).for_each(|group| cluster.create(group, [1, 2, 3]));
+        cluster.pin([0]);
+        cluster.wait(25);
+        for _ in 0..30 {
+            cluster.reply((0, 1), 100, Reply::Served);
+            (1..5).for_each(|group| cluster.reply((group, 1), 1, Reply::Failed));
+            cluster.wait(1);
+        }
+        assert!(cluster.wait_for_page(0).contains("(other)"), "{:?}", cluster.report);
+    });
+}
+
+/// The series would be the same if node 2 served another group. All writes of this one would then
+/// fail, so the leader's share has to page.
+#[test]
+fn the_share_of_a_leader_is_not_stated_as_that_of_its_group() {
+    Cluster::with(|cluster| {
+        start(cluster);
+        for _ in 0..35 {
+            cluster.reply((0, 1), 1, Reply::Failed);
+            cluster.reply((0, 2), 19, Reply::Served);
+            cluster.wait(1);
+        }
+        assert_eq!(
+            cluster.report.firing["RaftClientsUnserved"],
+            "100% of the recent writes on the nodes that have promoted the group were failing."
+        );
     });
 }

@@ -11,6 +11,7 @@ mod followers;
 mod gaps;
 mod group;
 mod learners;
+mod logs;
 mod loss;
 mod routine;
 mod run;
