@@ -18,13 +18,11 @@ pub struct SoakBuilder {
 }
 
 impl SoakBuilder {
-    /// Sets the counter of failed operations. If it has the names of `labels`, but no series with
-    /// their values, nothing has failed. The first report then logs a warning, and each shows
-    /// `series of errors` as `not found`. A counter without any series cannot be checked.
+    /// Sets the counter of failed operations.
     ///
-    /// Nor can a value that no series has and that seems to be misspelt: it differs from an existing
-    /// value only in case or by one typo, or the label is a boolean and the value is not. If such a
-    /// value is right, create its series by adding zero to it.
+    /// `labels` must select a series at some time in the run. Otherwise the error rate is
+    /// [unchecked](crate::SoakReport::unchecked), because a wrong label value would look like a run
+    /// without errors. If only an error would create the series, add zero to it beforehand.
     pub fn errors(mut self, counter: &str, labels: Labels<'_>) -> Self {
         self.errors = Some(Selector::new(counter, labels));
         self

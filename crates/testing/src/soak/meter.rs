@@ -6,7 +6,6 @@
 
 use super::limits::{Limits, span};
 use super::selector::Selector;
-use super::spelling::Spelling;
 use super::tally::Tally;
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,20 +27,15 @@ pub(super) struct Meter {
     tally: Tally,
     has_seen_latency: bool,
     has_seen_errors: bool,
-    /// Whether the counter of errors has had the names of the selected labels.
-    has_seen_error_labels: bool,
-    error_spelling: Spelling,
     has_unknown_unit: bool,
     /// The first reason why operations may be missing from the counts.
     loss: Option<String>,
     has_logged_unseen_series: bool,
-    has_logged_missing_errors: bool,
 }
 
 impl Meter {
     pub(super) fn new(latency: Selector, errors: Option<Selector>, first: &Arc<Snapshot>) -> Meter {
         Meter {
-            error_spelling: Spelling::new(errors.as_ref()),
             latency,
             errors,
             started: first.elapsed(),
@@ -49,11 +43,9 @@ impl Meter {
             tally: Tally::default(),
             has_seen_latency: false,
             has_seen_errors: false,
-            has_seen_error_labels: false,
             has_unknown_unit: false,
             loss: None,
             has_logged_unseen_series: false,
-            has_logged_missing_errors: false,
         }
     }
 
@@ -120,10 +112,7 @@ impl Meter {
                 self.has_seen_errors = true;
                 self.tally.failed += increase;
             }
-            Err(_) => {
-                self.has_seen_error_labels |= errors.is_counter_with_label_names(later);
-                self.error_spelling.add(errors, later);
-            }
+            Err(_) => {}
         }
     }
 
@@ -155,27 +144,6 @@ impl Meter {
         self.has_unknown_unit
     }
 
-    /// Returns whether the counter of errors has ever had a selected series.
-    pub(super) fn has_seen_errors(&self) -> bool {
-        self.has_seen_errors
-    }
-
-    /// Warns if the labels of the errors have selected no series. That alone does not fail the
-    /// test, because a run without errors may never create their series.
-    pub(super) fn log_missing_errors(&mut self) {
-        let Some(errors) = &self.errors else { return };
-        if self.has_seen_error_labels && !self.has_seen_errors && !self.has_logged_missing_errors {
-            self.has_logged_missing_errors = true;
-            let message = format!(
-                "a soak test has found no series of {} with {:?}, so it counts no errors; check \
-                 the label values, or create that series by adding zero to it",
-                errors.name,
-                errors.labels()
-            );
-            log_message(Level::Warn, message);
-        }
-    }
-
     /// Returns a message for each reason why the counts are not enough to check `limits`.
     pub(super) fn unchecked(&self, limits: &Limits) -> Vec<String> {
         let mut messages = Vec::new();
@@ -191,19 +159,16 @@ impl Meter {
                  `Unit::Nanoseconds`, or end its name in its unit, such as `_seconds` or `_ms`"
             ));
         }
-        if limits.error_rate.is_some()
-            && !(self.has_seen_errors || self.has_seen_error_labels)
-            && let Some(errors) = &self.errors
-            && let Err(error) = self.previous.counter_with(&errors.name, &errors.labels())
-        {
-            messages.push(format!("the error rate was not checked: {error}"));
-        }
+        // A wrong label value looks exactly like a series that no error has created yet.
         if limits.error_rate.is_some()
             && !self.has_seen_errors
             && let Some(errors) = &self.errors
-            && let Some(mistake) = self.error_spelling.mistake(errors)
+            && let Err(error) = self.previous.counter_with(&errors.name, &errors.labels())
         {
-            messages.push(format!("the error rate was not checked: {mistake}"));
+            messages.push(format!(
+                "the error rate was not checked: {error}; correct `errors`, or create its series \
+                 by adding zero to it"
+            ));
         }
         if (limits.p99.is_some() || limits.error_rate.is_some())
             && let Some(loss) = &self.loss

@@ -9,7 +9,6 @@ mod limits;
 mod meter;
 mod report;
 mod selector;
-mod spelling;
 mod tally;
 mod thinned;
 mod trend;
@@ -207,16 +206,9 @@ impl Soak {
         judge.add_p99_bound(&ending, tally.p99().map(|p99| p99.at_most));
         let mut report = judge.finish(self.window.to_window(self.window_start, self.now), &ending);
 
-        let mut meter = self.meter.lock();
-        report.unchecked.extend(meter.unchecked(&self.limits));
+        report.unchecked.extend(self.meter.lock().unchecked(&self.limits));
         if let Some(reason) = self.interruption {
             report.unchecked.push(format!("a part of the run was not checked: {reason}"));
-        }
-        // A wrong label value can look like a run without errors, so show the difference.
-        if self.limits.error_rate.is_some() {
-            meter.log_missing_errors();
-            let state = if meter.has_seen_errors() { "found" } else { "not found" };
-            report.figures.push(("series of errors", state.to_owned()));
         }
         report
     }

@@ -23,8 +23,8 @@ impl SoakReport {
 
     /// Returns a message for each limit that could not be checked, with one of these reasons:
     ///
-    /// - Its metric is missing, or updates went to an overflow series without the selected labels.
-    /// - A label value of the errors seems to be [misspelt](crate::SoakBuilder::errors).
+    /// - Its metric has no series with the selected labels, or updates went to an overflow series
+    ///   without those labels.
     /// - Neither the histogram's `Unit` nor the end of its name, such as `_ms`, is a unit of time,
     ///   or its buckets cannot show whether the limit held.
     /// - A series ended between two calls of `Soak::observe`, and without `Soak::follow` its final

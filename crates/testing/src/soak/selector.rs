@@ -1,7 +1,7 @@
 //! Names the series that a soak test reads.
 
 use crate::Labels;
-use tachometer_engine::columns::{SnapshotExt as _, is_counter};
+use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::{SeriesView, Snapshot, Value};
 
 /// A metric name, and labels that select some of its series.
@@ -19,16 +19,6 @@ impl Selector {
 
     pub(super) fn labels(&self) -> Vec<(&str, &str)> {
         self.labels.iter().map(|(key, value)| (key.as_str(), value.as_str())).collect()
-    }
-
-    /// Returns whether the metric is a counter that has the selected labels, with any values.
-    pub(super) fn is_counter_with_label_names(&self, snapshot: &Snapshot) -> bool {
-        snapshot.select(&self.name, &[]).any(|series| {
-            // An empty value selects the series that lack the label.
-            let mut required = self.labels.iter().filter(|(_, value)| !value.is_empty());
-            is_counter(series.definition.kind)
-                && required.all(|(key, _)| series.label(key).is_some())
-        })
     }
 
     /// Returns whether a selected series of `earlier` is missing from `later`, or was replaced.

@@ -70,8 +70,7 @@ the soak test passed
   warm-up                        0ns
   memory after warm-up     100.0 MiB
   memory growth              0.0 MiB
-  memory growth limit        0.0 MiB
-  series of errors             found";
+  memory growth limit        0.0 MiB";
     assert_eq!(report.to_string(), expected);
 
     let dir = TempDir::new();
@@ -431,7 +430,7 @@ fn a_histogram_may_return_with_another_definition() {
 }
 
 #[test]
-fn a_missing_series_means_no_errors_only_if_the_counter_has_its_labels() {
+fn errors_without_a_series_of_their_own_are_not_checked() {
     let run = |label: &str, limit: usize| {
         let test = Collector::new();
         let latency = test.registry().histogram(LATENCY, "Latency.").unwrap();
@@ -444,75 +443,33 @@ fn a_missing_series_means_no_errors_only_if_the_counter_has_its_labels() {
             requests.at(["redirected"]).inc();
         })
     };
-    let report = run("result", 10);
-    report.assert_passed();
-    assert!(report.figures().contains(&("series of errors", "not found".to_owned())), "{report}");
+    assert_unchecked(&run("result", 10), "adding zero");
     assert_unchecked(&run("outcome", 10), "none of its series has these labels");
-    assert_unchecked(&run("result", 1), "went to its overflow series");
-}
-
-/// Runs a test that selects the errors by `labels`, while each of `results` occurs every second.
-fn run_with_results(labels: &[(&str, &str)], results: &[&str]) -> SoakReport {
-    let test = Collector::new();
-    let latency = test.registry().histogram(LATENCY, "Latency.").unwrap();
-    let metric = test.registry().metric("requests_total", "Requests.").keys(["method", "result"]);
-    let requests: FamilyOf<Counter, [String; 2]> = metric.family_of().unwrap();
-    let soak = start(&test, limits().errors("requests_total", labels));
-    observe(&test, soak, |_| {
-        latency.record_duration(MS);
-        for result in results {
-            requests.at(["post", result]).inc();
-            requests.at(["posts", result]).inc();
-        }
-    })
+    let report = run("result", 1);
+    assert!(report.unchecked().concat().contains("went to its overflow series"), "{report}");
 }
 
 #[test]
-fn a_misspelt_label_value_does_not_pass() {
-    let typos = ["faild", "fialed", "failled", "FAILED"].map(|typo| (typo, "failed"));
-    for (selected, existing) in typos.into_iter().chain([("no", "true"), ("5XX", "5xx")]) {
-        let report = run_with_results(&[("result", selected)], &["ok", existing]);
-        let cause = format!("with result={existing:?}, but none with result={selected:?}");
-        assert_unchecked(&report, &cause);
-    }
-    let report = run_with_results(&[("method", "psot"), ("result", "failed")], &["failed"]);
-    assert_unchecked(&report, r#"with method="post", but none with method="psot""#);
-}
-
-#[test]
-fn a_healthy_run_passes_although_its_label_values_are_alike() {
-    for (selected, existing) in [
-        ("500", "200"),
-        ("http_5xx", "http_2xx"),
-        ("nack", "ack"),
-        ("unavailable", "available"),
-        ("rejected", "redirected"),
-        ("false", "true"),
-        ("", "true"),
-    ] {
-        run_with_results(&[("method", "post"), ("result", selected)], &[existing]).assert_passed();
-    }
-}
-
-#[test]
-fn a_label_value_that_selects_no_errors_is_logged_once() {
-    let Some(log) = isolated_stderr(|| {
-        for value in ["failed", "faild"] {
+fn a_run_passes_only_if_its_errors_have_a_series_and_stay_within_the_limit() {
+    for selected in ["failed", "faild", "error", "500", "false", ""] {
+        for failures in [0, 1] {
             let test = Collector::new();
-            let metric = test.registry().metric("requests_total", "Requests.");
-            let requests: FamilyOf<Counter, [String; 1]> =
-                metric.keys(["result"]).family_of().unwrap();
-            requests.at(["failed"]).add(0);
-            let mut soak = start(&test, limits().errors("requests_total", &[("result", value)]));
-            for _ in 0..2 {
-                let _ = soak.run(test.engine(), MS);
+            let latency = test.registry().histogram(LATENCY, "Latency.").unwrap();
+            let metric = test.registry().metric("requests_total", "Requests.").keys(["result"]);
+            let requests: FamilyOf<Counter, [String; 1]> = metric.family_of().unwrap();
+            let soak = start(&test, limits().errors("requests_total", &[("result", selected)]));
+            let report = observe(&test, soak, |_| {
+                latency.record_duration(MS);
+                requests.at(["ok"]).inc();
+                requests.at(["failed"]).add(failures);
+            });
+            match (selected, failures) {
+                ("failed", 0) => report.assert_passed(),
+                ("failed", _) => assert!(!report.failures().is_empty(), "{report}"),
+                _ => assert_unchecked(&report, "the error rate was not checked"),
             }
         }
-    }) else {
-        return;
-    };
-    assert_eq!(log.lines().count(), 1, "{log}");
-    assert!(log.contains(r#"requests_total with [("result", "faild")]"#), "{log}");
+    }
 }
 
 #[test]
