@@ -4,15 +4,20 @@
 //! metrics of this crate then become ordinary series of the target. Each custom collector (any
 //! other implementation of `Collector`) is called separately before each snapshot.
 
+use super::reader::Reading;
 use super::registry::{RegisteredCollector, Target};
 use crate::Registry;
-use crate::proto::{Metric, MetricFamily, MetricType};
+use crate::proto::{LabelPair, Metric, MetricFamily, MetricType};
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Once};
+use tachometer_engine::WeakRegistry;
 use tachometer_engine::adapter::{shared, when_running};
 use tachometer_engine::diagnostics::{Level, log_message};
-use tachometer_engine::external::{CollectedFamily, CollectedValue, add_publishing_collector};
+use tachometer_engine::external::{
+    CollectedFamily, CollectedValue, LabelPairs, SCRAPE_TIME, SCRAPE_TIME_SOURCE,
+    add_publishing_collector, needs_scrape_times,
+};
 use tachometer_engine::standalone::{Busy, Description, Inclusion};
 
 /// A target's state for one included registry. It is dropped with the target, or when the target's
@@ -62,8 +67,8 @@ impl Registry {
     ///   that change.
     /// - A counter that shares its name with a `tachometer::Counter` is truncated to an integer,
     ///   with a warning if it is collected.
-    /// - A histogram that shares its name with one from tachometer's own API but has different
-    ///   buckets is read like a custom collector, and converted to those buckets.
+    /// - A histogram that shares its name with one that has different buckets is read like a custom
+    ///   collector. It is left out unless it has all of the other's explicit bounds.
     /// - An untyped metric of a custom collector becomes a gauge. If the collector blocks, the log
     ///   and health name its first metric, and its series are left out once they are 10 s old.
     /// - A custom collector runs outside any async runtime, and its timestamps are left out. Its
@@ -101,6 +106,13 @@ impl Decoration {
     pub(super) fn prefixed_name(&self, name: &str) -> String {
         self.prefix.as_ref().map_or_else(|| name.to_owned(), |prefix| format!("{prefix}_{name}"))
     }
+
+    /// Returns `constant`, followed by the registry's labels.
+    fn labels_after(&self, constant: &[LabelPair]) -> LabelPairs {
+        let constant =
+            constant.iter().map(|label| (label.name().to_owned(), label.value().to_owned()));
+        constant.chain(self.labels.iter().cloned()).collect()
+    }
 }
 
 /// Keeps a collector's series in the snapshots of one target until this value is dropped.
@@ -127,13 +139,10 @@ impl Export {
     ) -> Export {
         if let Some(native) = &registered.native {
             let desc = &native.desc;
-            let constant = desc.const_label_pairs.iter();
-            let constant =
-                constant.map(|label| (label.name().to_owned(), label.value().to_owned()));
             let description = Description {
                 name: decoration.prefixed_name(&desc.fq_name),
                 help: desc.help.clone(),
-                constant_labels: constant.chain(decoration.labels.iter().cloned()).collect(),
+                constant_labels: decoration.labels_after(&desc.const_label_pairs),
                 label_names: desc.variable_labels.clone(),
             };
             return Export::Native(Inclusion::new(target, native.metric.clone(), description));
@@ -145,20 +154,50 @@ impl Export {
         let decoration = decoration.clone();
         let panicked = Warning::new(&name, PANIC_ADVICE);
         let has_timestamps = Warning::new(&name, TIMESTAMP_ADVICE);
+        let mut labels = decoration.labels_after(&registered.labels);
+        labels.push((SCRAPE_TIME_SOURCE.to_owned(), name.clone()));
+        let clock = Clock { target: target.downgrade(), labels, is_needed: AtomicBool::new(false) };
         let callback = add_publishing_collector(target, &name, move || {
-            let families = catch_unwind(AssertUnwindSafe(|| reader.read_for_snapshot()));
-            let families = families.unwrap_or_else(|panic| {
+            let reading = catch_unwind(AssertUnwindSafe(|| reader.read_for_snapshot()));
+            let reading = reading.unwrap_or_else(|panic| {
                 panicked.log_once();
                 // Propagate the panic so that the engine counts it and leaves the series out.
                 resume_unwind(panic)
             });
+            let (time, families) = (clock.family_for(&reading), reading.families);
             if families.iter().flat_map(MetricFamily::get_metric).any(|it| it.timestamp_ms() != 0) {
                 has_timestamps.log_once();
             }
             let families = families.into_iter().map(|family| collected_family(family, &decoration));
-            Some(families.collect())
+            Some(families.chain(time).collect())
         });
         Export::Custom(callback)
+    }
+}
+
+/// The series from which a history takes the times of a custom collector's samples, as it does for a
+/// scraped source.
+struct Clock {
+    target: WeakRegistry,
+    labels: LabelPairs,
+    /// Set once a history has had a reading that was older than its snapshot. It stays set, because
+    /// the history finds the clock of a series in the latest snapshot. Relaxed: it guards no other
+    /// data.
+    is_needed: AtomicBool,
+}
+
+impl Clock {
+    fn family_for(&self, reading: &Reading) -> Option<CollectedFamily> {
+        if !self.is_needed.load(Ordering::Relaxed) {
+            if !(reading.is_earlier && needs_scrape_times(&self.target.upgrade()?)) {
+                return None;
+            }
+            self.is_needed.store(true, Ordering::Relaxed);
+        }
+        let time = CollectedValue::ScrapeTime(reading.time.as_millis() as f64 / 1e3);
+        let help = "When the source was last read, in seconds since the Unix epoch.".to_owned();
+        let series = vec![(self.labels.clone(), time)];
+        Some(CollectedFamily { name: SCRAPE_TIME.to_owned(), help, series })
     }
 }
 

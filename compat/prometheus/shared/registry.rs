@@ -79,6 +79,8 @@ pub(super) struct RegisteredCollector {
     pub(super) native: Option<Native>,
     /// The metric names in the collector's descriptors.
     pub(super) names: Vec<String>,
+    /// The constant labels of its first descriptor. With the first name, they identify the collector.
+    pub(super) labels: Vec<LabelPair>,
     /// For each target, its ID and the guard that keeps the collector's series in its snapshots.
     exports: Vec<(usize, Export)>,
 }
@@ -172,6 +174,7 @@ impl Registry {
             reader: Arc::new(Reader::new(collector.clone())),
             native,
             names,
+            labels: descs.first().map_or(Vec::new(), |desc| desc.const_label_pairs.clone()),
             exports: Vec::new(),
         };
         let registered = vacant.insert(registered);

@@ -340,16 +340,21 @@ impl SeriesLayout {
         Predecessor { identity: self.identity(), created_ns: self.created_ns, start }
     }
 
-    /// Returns an ID for the target that the series was scraped from, or `None` if the series is
-    /// not scraped. The ID is unique only within this layout.
-    pub fn scrape_target_id(&self) -> Option<usize> {
+    /// Returns an ID for the source or collector that sets the series, or `None` if the series is
+    /// not external. The ID is unique only within this layout.
+    pub fn external_store_id(&self) -> Option<usize> {
         let ValueSource::External(external) = &self.source else { return None };
-        let store = crate::external::ValueStore::of(external);
-        store.is_scraped().then(|| std::ptr::from_ref(store).addr())
+        Some(std::ptr::from_ref(crate::external::ValueStore::of(external)).addr())
+    }
+
+    /// Returns `true` if the series was read from another process.
+    pub fn is_scraped(&self) -> bool {
+        let ValueSource::External(external) = &self.source else { return false };
+        crate::external::ValueStore::of(external).is_scraped()
     }
 
     /// Returns `true` if this is the [`SCRAPE_TIME`](crate::external::SCRAPE_TIME) gauge of a
-    /// scrape target.
+    /// source or collector.
     pub fn is_scrape_time(&self) -> bool {
         self.has_role(Role::ScrapeTime)
     }

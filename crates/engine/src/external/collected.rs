@@ -27,6 +27,9 @@ pub enum CollectedValue {
     Counter(f64),
     /// Any number.
     Gauge(f64),
+    /// The value of [`SCRAPE_TIME`](super::SCRAPE_TIME): when the other series were read, in seconds
+    /// since the Unix epoch.
+    ScrapeTime(f64),
     /// Counts at explicit bounds.
     Histogram {
         /// Ascending upper bounds with cumulative counts, without `+Inf`.
@@ -116,6 +119,9 @@ impl CollectedFamily {
                 }
                 CollectedValue::Gauge(value) => {
                     set("", None, Kind::Gauge, ExternalValue::Number(value));
+                }
+                CollectedValue::ScrapeTime(time) => {
+                    set("", None, Kind::Gauge, ExternalValue::ScrapeTime(time));
                 }
                 CollectedValue::Summary { ref quantiles, sum, count } => {
                     for &(q, value) in quantiles {

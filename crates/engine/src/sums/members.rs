@@ -28,7 +28,7 @@ fn is_scraped_total(layout: &Layout, family: &FamilyLayout) -> bool {
     };
     is_counter(family.definition.kind)
         && layout.family(base).is_none()
-        && family.series.iter().any(|series| series.scrape_target_id().is_some())
+        && family.series.iter().any(|series| series.is_scraped())
 }
 
 /// Whether `name` is a histogram with buckets: as one family, or as separate series.

@@ -191,7 +191,7 @@ impl Store {
                 restarts.has_unstored_value |= !continues(stored) && last_seen > last_snapshot;
 
                 let is_redefined_by_target = is_histogram(definition.kind)
-                    && series.scrape_target_id().is_some()
+                    && series.is_scraped()
                     && stored.in_layout
                     && stored_id != Some(stored.id);
                 let has_fallen = |last: &Arc<HistogramSnapshot>| {
@@ -344,7 +344,7 @@ impl Store {
         if let Some(series) = self.series.get_mut(id) {
             series.is_live = true;
             series.in_layout = true;
-            series.is_scraped = layout_series.scrape_target_id().is_some();
+            series.is_scraped = layout_series.is_scraped();
             series.key.is_summary_sum = layout_series.is_summary_sum();
             self.include_in_next_row(id);
         }

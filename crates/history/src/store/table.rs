@@ -290,15 +290,15 @@ impl SeriesTable {
     pub(super) fn link_clocks(&mut self, layout: &Layout, ids: &[u32]) {
         let all = || layout.series().map(|(_, entry)| entry).zip(ids);
         let times = all().filter(|(entry, _)| entry.is_scrape_time());
-        // `scrape_target_id` identifies the source that a series was scraped from.
         let clocks: HashMap<_, _> =
-            times.map(|(entry, id)| (entry.scrape_target_id(), *id)).collect();
+            times.map(|(entry, id)| (entry.external_store_id(), *id)).collect();
         for (entry, id) in all() {
             if let Some(series) = self.get_mut(*id) {
-                let clock = entry.scrape_target_id().and_then(|source| clocks.get(&Some(source)));
+                let clock = entry.external_store_id().and_then(|source| clocks.get(&Some(source)));
                 // If the clock series did not fit in the store, its ID is `REFUSED`, which has the
                 // same value as `ClockId::NONE`.
                 series.clock = clock.map_or(ClockId::NONE, |id| ClockId(*id));
+                series.is_scraped |= clock.is_some();
             }
         }
     }

@@ -421,6 +421,60 @@ fn periodic_snapshots_take_nothing_from_gather() {
 }
 
 #[test]
+fn queries_see_a_reading_of_gather_once_and_at_its_own_time() {
+    use tachometer::query::{Answer, Query, Settings};
+    use tachometer_engine::runtime::unix_now;
+    use test_support::loopback::wait_until;
+    static CALLS: AtomicU64 = AtomicU64::new(0);
+    let (registry, target) = (Registry::new(), tachometer_engine::Registry::new());
+    registry.include_in(&target);
+    let interval = std::time::Duration::from_millis(10);
+    let engine = Engine::builder().registry(&target).interval(interval).start().unwrap();
+    let history = tachometer::History::builder().tier(interval, 1_000_000 * interval);
+    let history = history.start(&engine).unwrap();
+    let read = Box::new(|| CALLS.fetch_add(1, Ordering::Relaxed) as f64);
+    registry.register(Box::new(PullingGauge::new("calls", "Help.", read).unwrap())).unwrap();
+    // These two differ only in a constant label.
+    for shard in ["a", "b"] {
+        let desc = opts!("shard", "Help.").const_label("shard", shard).describe().unwrap();
+        registry.register(Box::new(Custom(desc, Vec::new))).unwrap();
+    }
+    let now_ms = || unix_now().as_millis() as i64;
+    let wait_for_snapshots = || {
+        let later = engine.snapshot().generation() + 5;
+        wait_until("more snapshots", || engine.snapshot().generation() >= later);
+    };
+    // A snapshot may overtake the first reading.
+    registry.gather();
+    wait_until("readings are repeated", || {
+        let before = CALLS.load(Ordering::Relaxed);
+        wait_for_snapshots();
+        CALLS.load(Ordering::Relaxed) == before
+    });
+    let readings = [(); 3].map(|()| {
+        let start_ms = now_ms();
+        let value = registry.gather()[0].get_metric()[0].get_gauge().value();
+        let times = start_ms..=now_ms();
+        wait_until("the reading is shown", || engine.snapshot().gauge("calls") == Ok(value));
+        wait_for_snapshots();
+        (value, times)
+    });
+
+    let answer =
+        Query::parse("calls[1h]").unwrap().instant(&history, now_ms(), &Settings::default());
+    let Ok(Answer::Matrix(series)) = answer else { panic!("{answer:?}") };
+    for (value, times) in readings {
+        let samples = Vec::from_iter(series[0].floats.iter().filter(|sample| sample.1 == value));
+        assert!(
+            matches!(samples[..], [(time, _)] if times.contains(time)),
+            "{samples:?} {times:?}"
+        );
+    }
+    let clocks = engine.snapshot().select("scrape_timestamp_seconds", &[]).count();
+    assert_eq!(clocks, 3);
+}
+
+#[test]
 fn a_gather_that_a_snapshot_overtakes_does_not_turn_later_snapshots_back() {
     static TOTAL: AtomicU64 = AtomicU64::new(1);
     static PAUSE: std::sync::Barrier = std::sync::Barrier::new(2);
