@@ -45,12 +45,18 @@ pub(super) fn set_family(
             && let Some(buckets) = buckets_of(&sample.value)
         {
             let key = SeriesKey::new(&family.name, &sample.labels);
-            update.join_histogram(key, target, buckets, || labels(&sample.labels, None));
-            continue;
+            if update.join_histogram(key, target, buckets, || labels(&sample.labels, None)) {
+                continue;
+            }
         }
         flatten_sample(family, sample, &mut |mut flat| {
-            // The last bucket only repeats the count, which can exist beside the histogram.
-            if must_join && flat.bound_label == Some(("le", f64::INFINITY)) {
+            // The count and the sum can exist beside the histogram, but its buckets are refused.
+            // That is not worth reporting for the last one, which repeats the count, nor for the
+            // metrics of tachometer, which every engine has and no user can rename.
+            if must_join
+                && let Some((_, bound)) = flat.bound_label
+                && (bound == f64::INFINITY || family.name.starts_with("tachometer_"))
+            {
                 return;
             }
             if let Some(info) = &info

@@ -41,13 +41,10 @@ use tachometer_support::sync::Mutex;
 ///
 /// Exemplars and timestamps are left out.
 ///
-/// If the application has a histogram of the same name with different buckets, the included series
-/// are converted to those buckets. They keep their exact count and sum. Each value is treated as
-/// the upper bound of its original bucket, so their quantiles, minimum and maximum are estimates. A
-/// value above the last original bound counts above all of the application's bounds. If the
-/// application's histogram is a `Histogram`, it must be exported in the same unit: for included
-/// values in seconds, declare it with `Unit::Nanoseconds`. Otherwise the included series are left
-/// out, which degrades monitoring.
+/// The application may have a histogram of the same name if that is a `FloatHistogram`, or a
+/// `Timing` or `IntHistogram` with `buckets`, and the included series have all of its bounds. They
+/// then lose their other bounds. Beside any other histogram they are left out, which degrades
+/// monitoring, because their values could only be guessed.
 ///
 /// A series is left out if it is already in the registry, if its metric cannot be parsed, or if the
 /// `encode` call fails or [stays blocked](Registry::collect). Each of these problems is logged and

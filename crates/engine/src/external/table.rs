@@ -195,7 +195,8 @@ impl Table {
     /// `_sum` and `_count` series instead.
     ///
     /// A histogram may have the same name as an existing histogram that is of another kind, or that
-    /// the application registered. It is then converted to the existing histogram's buckets.
+    /// the application registered. It is then converted to the existing histogram's buckets, or
+    /// refused if it does not know its counts in those.
     ///
     /// The first update that has to split or convert a histogram in this way calls `fill` twice.
     pub fn update(&mut self, fill: impl Fn(&mut Update<'_>)) -> Vec<Refusal> {

@@ -14,8 +14,9 @@
 //! histogram `NAME` of other processes, if their labels differ.
 //!
 //! A series that has only counts at bounds cannot be given HDR buckets without inventing values.
-//! When it joins an HDR histogram, snapshots therefore have that metric as a float histogram, in
-//! which the other series keep their HDR buckets. See [`Tables::float_form`].
+//! When it joins an imported HDR histogram, snapshots therefore have that metric as a float histogram,
+//! in which the other series keep their HDR buckets. See [`Tables::float_form`]. The application's
+//! own histogram keeps its form, so it refuses such a series.
 
 use super::registration::Flag;
 use super::series_labels::SeriesLabels;
@@ -147,7 +148,7 @@ impl Registry {
             if definition.kind == Kind::FloatHistogram {
                 return Some(definition);
             }
-            tables.float_form(name, bounds).or((!family.is_imported).then_some(definition))
+            tables.float_form(name, bounds)
         })
     }
 

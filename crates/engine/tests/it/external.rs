@@ -150,7 +150,7 @@ fn a_float_counter_that_joins_an_integer_counter_is_truncated() {
 }
 
 #[test]
-fn an_external_histogram_is_converted_to_the_buckets_of_the_application() {
+fn an_external_histogram_joins_that_of_the_application_only_with_exact_counts() {
     let collected = |rounds: u64| {
         // Each round adds the values 0.25, 0.75 and 3.
         let (buckets, sum) = (vec![(0.5, rounds), (1.0, 2 * rounds)], 4.0 * rounds as f64);
@@ -159,8 +159,13 @@ fn an_external_histogram_is_converted_to_the_buckets_of_the_application() {
             [("a", CollectedValue::Histogram { buckets, sum, count: 3 * rounds })],
         )]
     };
+    // The application has HDR buckets or these bounds, which are followed by their counts per round.
+    let cases: [(Option<&[f64]>, Option<u64>); 4] =
+        [(None, None), (Some(&[0.5, 2.0]), None), (Some(&[0.3]), None), (Some(&[1.0]), Some(2))];
     // `is_app_first` means that the application's histogram is registered first.
-    for (is_float, is_app_first) in [(false, false), (false, true), (true, false), (true, true)] {
+    for ((bounds, known), is_app_first) in
+        cases.into_iter().flat_map(|it| [(it, false), (it, true)])
+    {
         let (registry, engine) = registry_and_engine();
         let mut external = Collected::new(&registry);
         if !is_app_first {
@@ -168,21 +173,27 @@ fn an_external_histogram_is_converted_to_the_buckets_of_the_application() {
         }
         let mut previous = engine.refresh();
         let metric_builder = registry.metric("wait_seconds", "Mine.");
-        if is_float {
-            metric_builder.float_histogram(&[0.1, 0.5, 2.0]).unwrap();
+        if let Some(bounds) = bounds {
+            metric_builder.float_histogram(bounds).unwrap();
         } else {
             metric_builder.unit(Unit::Nanoseconds).histogram().unwrap();
         }
         for rounds in 2..5 {
-            assert!(external.update(&collected(rounds)).is_empty());
+            let refusals = external.update(&collected(rounds));
             let now = engine.refresh();
-            let cumulative = now.histogram_with("wait_seconds", &[("peer", "a")]).unwrap();
+            let cumulative = now.histogram_with("wait_seconds", &[("peer", "a")]);
+            let Some(known) = known else {
+                assert!(cumulative.is_err(), "{bounds:?}");
+                assert!(refusals[0].error.to_string().contains("rename one of them"));
+                continue;
+            };
+            assert!(refusals.is_empty());
+            let cumulative = cumulative.unwrap();
             assert_eq!(
                 (cumulative.count(), cumulative.sum_exported()),
                 (3 * rounds, 4.0 * rounds as f64)
             );
-            let counts = cumulative.explicit().map(|explicit| explicit.cumulative().to_vec());
-            assert_eq!(counts, is_float.then(|| vec![0, rounds, 2 * rounds]));
+            assert_eq!(cumulative.explicit().unwrap().cumulative(), [known * rounds]);
             let added = now.since(&previous).histogram("wait_seconds").unwrap();
             let new_rounds = if is_app_first && rounds == 2 { 2 } else { 1 };
             assert_eq!(added.count(), 3 * new_rounds);

@@ -214,27 +214,20 @@ fn a_series_that_earlier_readings_lacked_has_no_start_time() {
 }
 
 #[test]
-fn a_histogram_that_joins_a_timing_keeps_its_counts_at_their_common_bounds() {
+fn buckets_are_left_out_instead_of_distorting_the_quantiles_of_a_timing() {
     let registry = Registry::new();
-    let _own = registry.metric("job_seconds", "Jobs.").label("in", "own").timing().unwrap();
+    let own = registry.metric("job_seconds", "Jobs.").label("in", "own").timing().unwrap();
+    own.record(std::time::Duration::from_millis(200));
     let (engine, text) = engine_with_include(&registry);
-    // The second page is added to the first, as an increase.
-    for n in [1, 3] {
-        let bounds = [("1", n), ("1.001", 11 * n), ("5", 111 * n), ("+Inf", 1_111 * n)];
-        let mut page = "# TYPE job_seconds histogram\n".to_owned();
-        for (bound, count) in bounds {
-            page += &format!("job_seconds_bucket{{le=\"{bound}\"}} {count}\n");
-        }
-        page += &format!("job_seconds_sum {}\njob_seconds_count {}\n", 9_000 * n, 1_111 * n);
-        *text.lock().unwrap() = Some(page.leak());
-        let exported = render_text(&engine);
-        // The values above 5 s are not known to be below any higher bound.
-        let higher = [("10.0", 111 * n), ("3600.0", 111 * n), ("+Inf", 1_111 * n)];
-        for (bound, count) in [[("1.0", n), ("2.5", 11 * n), ("5.0", 111 * n)], higher].concat() {
-            let line = format!("job_seconds_bucket{{le=\"{bound}\"}} {count}\n");
-            assert!(exported.contains(&line), "no {line} in {exported}");
-        }
-    }
+    // These jobs took 0.2 s too.
+    *text.lock().unwrap() = Some(
+        "# TYPE job_seconds histogram\njob_seconds_bucket{le=\"5\"} 10\n\
+         job_seconds_bucket{le=\"+Inf\"} 10\njob_seconds_sum 2\njob_seconds_count 10\n",
+    );
+    let median = engine.refresh().histogram("job_seconds").unwrap().quantile(0.5).unwrap();
+    assert!(median.abs_diff(200_000_000) < 2_000_000, "{median}");
+    let degradations = format!("{:?}", engine.handle().degradations());
+    assert!(degradations.contains("job_seconds"), "{degradations}");
 }
 
 #[test]

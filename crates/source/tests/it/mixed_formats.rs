@@ -48,17 +48,42 @@ const LOSSY_FORMATS: [PageFormat; 3] =
     [PageFormat::Text, PageFormat::OpenMetrics, PageFormat::Protobuf];
 
 #[test]
-fn scraped_buckets_join_a_histogram_of_this_process() {
-    for format in LOSSY_FORMATS {
-        let (peer, fixture) = (Fixture::new(), Fixture::new());
-        record(&fixture, 1);
-        let serve = target(&fixture, "a");
-        for total in [10, 20] {
-            record(&peer, 10);
-            serve(format, &encode(&peer, format));
-            fixture.advance(1);
-            assert_eq!(waits_of(&fixture, "a"), (total, u128::from(total) * 3_000_000));
+fn scraped_buckets_beside_a_histogram_of_this_process_give_only_their_count_and_sum() {
+    // Every engine has the metrics of tachometer, and their names cannot be changed.
+    for (name, is_reported) in [("wait_seconds", true), ("tachometer_wait_seconds", false)] {
+        for format in LOSSY_FORMATS {
+            let (peer, fixture) = (Fixture::new(), Fixture::new());
+            let [theirs, _ours] = [&peer, &fixture].map(|process| {
+                process.registry.metric(name, "Waits.").unit(Unit::Nanoseconds).histogram().unwrap()
+            });
+            let serve = target(&fixture, "a");
+            for total in [10, 20] {
+                theirs.record_n(500_000_000, 10);
+                serve(format, &encode(&peer, format));
+                fixture.advance(1);
+                let now = fixture.engine.refresh();
+                assert_eq!(now.histogram(name).unwrap().quantile(0.5), None);
+                assert_eq!(now.counter(&format!("{name}_count")), Ok(total));
+                assert_eq!(now.gauge(&format!("{name}_sum")), Ok(total as f64 / 2.0));
+                let left_out = format!("{:?}", fixture.sources.status()[0].left_out);
+                assert_eq!(left_out.contains("wait_seconds_bucket"), is_reported, "{left_out}");
+            }
         }
+    }
+}
+
+#[test]
+fn a_float_histogram_at_full_resolution_joins_a_histogram_of_this_process() {
+    let fixture = Fixture::new();
+    record(&fixture, 1);
+    let serve = target(&fixture, "a");
+    for rounds in [1, 2] {
+        let (format, body) = Export::Buckets(PageFormat::Json, &[0.1, 1.1]).response(rounds);
+        serve(format, &body);
+        fixture.advance(1);
+        assert_eq!(waits_of(&fixture, "a"), (5 * rounds, u128::from(rounds) * 3_000_000_000));
+        let waits = fixture.engine.refresh().histogram_with("wait_seconds", &[("source", "a")]);
+        assert_eq!(waits.unwrap().quantile(0.5).map(|nanos| nanos / 10_000_000), Some(60));
     }
 }
 
@@ -129,7 +154,7 @@ fn a_float_histogram_that_is_split_beside_buckets_loses_no_poll() {
 #[test]
 fn inconsistent_buckets_join_a_histogram_with_their_total_count() {
     let fixture = Fixture::new();
-    record(&fixture, 1);
+    fixture.registry.metric("wait_seconds", "Waits.").float_histogram(&[1.0, 2.0]).unwrap();
     let body = "# TYPE wait_seconds histogram\nwait_seconds_bucket{le=\"-1\"} 2\n\
         wait_seconds_bucket{le=\"1\"} 9\nwait_seconds_bucket{le=\"2\"} 3\n\
         wait_seconds_bucket{le=\"1e300\"} 4\nwait_seconds_bucket{le=\"+Inf\"} 5\n\
@@ -333,5 +358,7 @@ fn a_histogram_that_the_application_registers_later_has_its_own_bounds() {
     record(&fixture, 1);
     fixture.advance(1);
     assert!(fixture.exposition().contains("wait_seconds_bucket{le=\"0.005\"} 1\n"));
-    assert_eq!(waits_of(&fixture, "0").0, waits_of(&fixture, "1").0);
+    let now = fixture.engine.refresh();
+    let precise = now.histogram_with("wait_seconds", &[("source", "0")]).unwrap();
+    assert_eq!(now.counter("wait_seconds_count"), Ok(precise.count()));
 }

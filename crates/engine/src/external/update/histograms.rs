@@ -10,7 +10,7 @@ use crate::registry::external::{Cause, Refusal};
 use crate::{Definition, HistogramSnapshot, Kind, Registry, Unit};
 use std::sync::Arc;
 use tachometer_model::definition::{DefinitionExt as _, canonical_bound};
-use tachometer_model::external::{Baseline, StoreIndex};
+use tachometer_model::external::Baseline;
 
 impl Update<'_> {
     /// Whether the registry has a histogram with which the series `NAME_bucket` would conflict.
@@ -25,45 +25,37 @@ impl Update<'_> {
         exists
     }
 
-    /// Returns the definition with which series that have counts at the ascending, finite `bounds`
-    /// can [join](Update::join_histogram) the histogram `name`, or `None` if they cannot.
+    /// Returns the float histogram as which series that have counts at the ascending, finite `bounds`
+    /// may [join](Update::join_histogram) the histogram `name`, or `None` if there is none.
     #[inline]
     pub fn histogram_to_join(&self, name: &str, bounds: &[f64]) -> Option<Arc<Definition>> {
         self.table.registry.upgrade()?.histogram_to_join(name, bounds)
     }
 
     /// Sets a series of the histogram `target` from pairs of an upper bound and a cumulative count.
-    /// `labels` is only called for a new series.
+    /// `labels` is only called for a new series. Returns `false` and sets nothing if the count at a
+    /// bound of `target` is unknown.
     pub fn join_histogram(
         &mut self,
         key: SeriesKey<'_>,
         target: &Definition,
         (buckets, count, sum): (&[(f64, f64)], f64, f64),
         labels: impl Fn() -> LabelPairs,
-    ) {
+    ) -> bool {
         let received = Arc::new(from_buckets(buckets, count, sum, target));
         let reported = ReportedBuckets::of(ExternalValue::Histogram(&received));
-        // The conversion cannot fail, because `received` has the unit of `target`.
-        let Some(histogram) = reshape(&received, target, self.last_histogram(key)) else { return };
+        let Some(histogram) = reshape(&received, target) else { return false };
         let is_counted_from_zero = self.table.origin == Origin::Collected;
         let histogram = Arc::new(histogram);
         let (value, describe) =
             (ExternalValue::Histogram(&histogram), || (target.clone(), labels()));
         self.set_series(key, target.kind, (value, reported), &describe, is_counted_from_zero);
-    }
-
-    /// Returns the previous value of the histogram series `key`.
-    #[inline]
-    fn last_histogram(&mut self, key: SeriesKey<'_>) -> Option<&HistogramSnapshot> {
-        key.encode_into(&mut self.key);
-        match self.table.series.get(&self.key[..])?.store_index {
-            StoreIndex::Histogram(index) => Some(&self.values.histograms[index].histogram),
-            StoreIndex::Scalar(_) => None,
-        }
+        true
     }
 
     /// Converts `histogram` if it belongs to a metric with a different bucket layout. Returns that
-    /// metric's definition and the converted histogram.
+    /// metric's definition and the converted histogram. The registry refuses a histogram that
+    /// cannot be converted.
     #[inline]
     pub(super) fn reshape_if_needed(
         &mut self,
@@ -73,7 +65,7 @@ impl Update<'_> {
         let (target, last_set) = self.table.reshaped_histograms.get_mut(key.name)?;
         *last_set = self.table.update_number;
         let target = target.clone();
-        let histogram = reshape(histogram, &target, self.last_histogram(key))?;
+        let histogram = reshape(histogram, &target)?;
         Some((target, Arc::new(histogram)))
     }
 
@@ -140,13 +132,11 @@ impl Table {
             self.split_histograms.insert(name, self.update_number);
             Some((Kind::FloatHistogram, start))
         } else if refusal.cause == Cause::BucketLayout
-            && let Some(target) = registry.histogram_to_join(&refusal.name, bounds).or_else(|| {
-                // The refusal may come from a float histogram that has standalone series.
-                registry.definition_of(&refusal.name).filter(|it| it.kind == Kind::FloatHistogram)
-            })
+            && let Some(target) = (registry.histogram_to_join(&refusal.name, bounds))
+                .or_else(|| registry.definition_of(&refusal.name))
         {
             let convert = |baseline: &Baseline| {
-                Some(Baseline::Histogram(Arc::new(reshape(baseline.histogram()?, &target, None)?)))
+                Some(Baseline::Histogram(Arc::new(reshape(baseline.histogram()?, &target)?)))
             };
             let converted = start.converted(convert).map(|start| (target.kind, start));
             self.reshaped_histograms.insert(name, (target, self.update_number));
