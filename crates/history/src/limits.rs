@@ -77,6 +77,8 @@ pub(crate) const MIN_COMPRESSION_WORK: usize = 4 << 10;
 pub(crate) const MAX_SHARED_LABEL_SETS: usize = 1 << 17;
 /// For this long after the start, even rules and the query API wait for the log to load.
 pub(crate) const LOADING_GRACE: Duration = Duration::from_millis(500);
+/// A log of up to this size is loaded within milliseconds, so new rows wait for that.
+pub(crate) const SMALL_LOG_BYTES: u64 = 1 << 20;
 /// The size of the newest segments of the finest tier that are loaded ahead of a large log.
 pub(crate) const RECENT_LOG_BYTES: u64 = 32 << 20;
 /// The number of slowest operations that a row of a coarser tier keeps per metric.

@@ -5,9 +5,9 @@
 //! which then replaces the temporary one. [`waiting`](crate::waiting) decides who may read
 //! the temporary store.
 //!
-//! If the log is large, the temporary store first gets the log's newest rows, and then writes the
-//! new ones to disk. The loaded store writes only the rows after it has taken over, so no row is
-//! stored twice.
+//! If the log is large, the temporary store is [replaced](crate::log) by stores that write the new
+//! rows to disk meanwhile. Each store writes a tier only after its predecessor has stopped, so no
+//! row is stored twice.
 
 use crate::limits::{HISTORY_PATIENCE, MAX_HISTORY_QUEUE_ROWS, MAX_HISTORY_TIERS};
 use crate::log::LoadReport;
@@ -84,9 +84,9 @@ impl OwnedStore {
         self.tiers()[0].oldest_time().is_some_and(|oldest| oldest <= after)
     }
 
-    /// Whether new snapshots wait in the backlog before they can be written to disk.
+    /// Whether new snapshots wait in the backlog before all tiers can be written to disk.
     fn is_holding_back(&self) -> bool {
-        self.backlog.is_some() && !self.has_sink()
+        self.backlog.is_some() && self.kept_tiers() < self.tiers().len()
     }
 
     pub(crate) fn append(&mut self, snapshot: &Snapshot) {
@@ -160,7 +160,7 @@ impl StoreOwner {
         self.loading_done.wait_timeout_while(self.lock(), timeout, is_loading)
     }
 
-    /// Locks the store once it passes its rows to the log, or after `timeout` if that is sooner.
+    /// Locks the store once it passes all rows to the log, or after `timeout` if that is sooner.
     /// Also returns whether it does.
     pub(crate) fn lock_writing(&self, timeout: Duration) -> (MutexGuard<'_, OwnedStore>, bool) {
         let must_wait = |store: &mut OwnedStore| store.is_holding_back();
@@ -212,7 +212,7 @@ impl StoreOwner {
         (store, unwritten)
     }
 
-    /// Makes `recent`, which has the newest rows of the log, the temporary store. The backlog is
+    /// Makes `recent`, which has at most the newest rows of the log, the temporary store. The backlog is
     /// appended to it, and is also kept for [`StoreOwner::adopt`].
     pub(crate) fn adopt_recent(&self, mut recent: Store) {
         // The store stays locked, because the backlog is still short.
@@ -225,6 +225,7 @@ impl StoreOwner {
         for item in &backlog.items {
             recent.append_item(item);
         }
+        recent.store.take_over_from(&mut store.store);
         recent.backlog = store.backlog.take();
         #[cfg(feature = "promql")]
         {
@@ -281,7 +282,7 @@ impl StoreOwner {
         }
     }
 
-    /// Whether any snapshot will reach the disk only if loading continues.
+    /// Whether any snapshot will reach all tiers on disk only if loading continues.
     pub(crate) fn has_unwritten_snapshots(&self) -> bool {
         let has_any =
             |backlog: &Backlog| !backlog.items.is_empty() || backlog.start.latest.is_some();

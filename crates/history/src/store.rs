@@ -138,6 +138,11 @@ impl Store {
         self.sink.is_some()
     }
 
+    /// See [`RowSink::kept_tiers`]. It is 0 without a sink.
+    pub(crate) fn kept_tiers(&self) -> usize {
+        self.sink.as_ref().map_or(0, |sink| sink.kept_tiers())
+    }
+
     /// Passes all rows from now on to `sink`.
     pub(crate) fn set_sink(&mut self, sink: Box<dyn RowSink>) {
         self.sink = Some(sink);
@@ -154,7 +159,7 @@ impl Store {
     /// Lets this store's sink continue after that of `other`, which has had the same snapshots up to
     /// now, or more of them.
     pub(crate) fn take_over_from(&mut self, other: &mut Store) {
-        for tier in 1..self.tiers.len() {
+        for tier in 1..other.kept_tiers() {
             // The next row of a tier holds the changes since its last one. If the stores differ in
             // that row, give both a row for the last snapshot.
             if self.tiers[tier].newest_time() != other.tiers[tier].newest_time() {
@@ -169,6 +174,13 @@ impl Store {
             sink.take_over();
         }
         self.enforce_memory_limit();
+    }
+
+    /// Gives the sink the row that each coarser tier lacks for its unfinished step.
+    pub(crate) fn finish_steps(&mut self) {
+        if let Some(last) = self.tiers[0].newest_time() {
+            self.pass_unstored_values(1..self.tiers.len(), last);
+        }
     }
 
     /// The sequence number of the last snapshot that all tiers have stored.

@@ -109,9 +109,11 @@ impl Directory {
         Ok(Ok(directory))
     }
 
-    /// The ID of the registry that wrote the last segment.
+    /// The ID of the registry that wrote the last rows. A segment of the finest tier decides,
+    /// because a process also writes coarser rows for its predecessors.
     pub(crate) fn registry_id(&self) -> Option<u64> {
-        self.segments.last().map(|last| last.header.registry_id)
+        let last = self.segments.iter().max_by_key(|segment| segment.header.is_finest)?;
+        Some(last.header.registry_id)
     }
 
     /// Reads the header of a segment, and adds the segment to `segments` or reports it as damaged.

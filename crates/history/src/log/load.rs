@@ -1,6 +1,7 @@
 //! Loads segments, which are the files of the log, into a store.
 
 use super::Damage;
+use super::codec::Input;
 use super::decode::{Decoder, Row};
 use super::format::{HEADER_BYTES, Header, HeaderError};
 use super::replay::Replay;
@@ -76,14 +77,15 @@ impl SegmentReader {
         SegmentReader::new(path, file, length)?.map_err(|error| io::Error::other(error.to_string()))
     }
 
-    /// Whether the first row is intact.
-    pub(super) fn has_row(mut self) -> bool {
-        let mut has_row = false;
-        self.scan(|_| {
-            has_row = true;
-            Err("one row is enough")
+    /// Returns the time of the last intact row in milliseconds. It opens the file again, and decodes
+    /// only the times, which is far quicker than loading.
+    pub(super) fn find_last_time(&self) -> Option<i64> {
+        let mut last_time = None;
+        SegmentReader::reopen(&self.path).ok()?.scan(|payload| {
+            last_time = Some(Input(payload).signed()?.saturating_add(last_time.unwrap_or(0)));
+            Ok(())
         });
-        has_row
+        last_time
     }
 }
 

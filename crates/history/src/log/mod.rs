@@ -55,18 +55,17 @@ use crate::store::sink::{RowSink, Value};
 use crate::store::table::SeriesTable;
 use encode::Encoder;
 use queue::QueuedRow;
+use std::ops::Range;
 use std::sync::Arc;
 use tachometer_engine::SlowOperation;
 use tachometer_records::HEADER_BYTES;
 
-/// Which store a [`Log`] belongs to. Only one of them writes at a time.
+/// Which store a [`Log`] belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Role {
-    /// The store that has only the newest rows. It lacks the earlier gaps, so it cannot tell the
-    /// age of a row.
+    /// A store that has only the newest rows. It lacks the earlier gaps, so it cannot tell the age
+    /// of a row.
     Recent,
-    /// The loaded store while it catches up with rows that the recent store has written.
-    Standby,
     Loaded,
 }
 
@@ -74,6 +73,9 @@ enum Role {
 #[derive(Debug)]
 struct Log {
     role: Role,
+    /// The tiers that it writes. While a store catches up with the rows of its predecessor, it
+    /// leaves the finer tiers to that one.
+    tiers: Range<usize>,
     /// One per tier.
     encoders: Vec<Encoder>,
     /// The maximum duration of a segment in each tier, in milliseconds.
@@ -84,11 +86,12 @@ struct Log {
 }
 
 impl Log {
-    fn new(store: &Store, settings: &LogSettings, role: Role) -> Log {
+    fn new(store: &Store, settings: &LogSettings, role: Role, tiers: Range<usize>) -> Log {
         let durations =
             store.tiers().iter().map(|tier| (tier.span_ms / HISTORY_SPAN_SEGMENTS).max(1));
         Log {
             role,
+            tiers,
             encoders: store.tiers().iter().map(|_| Encoder::default()).collect(),
             max_durations: durations.collect(),
             segment_bytes: settings.segment_bytes(),
@@ -101,7 +104,7 @@ impl RowSink for Log {
     /// The first row of a segment lists all series.
     fn begin_row(&mut self, tier: usize, time: i64, zero_time: Option<i64>) -> bool {
         let encoder = &mut self.encoders[tier];
-        let is_writing = self.role != Role::Standby;
+        let is_writing = self.tiers.contains(&tier);
         let Some(starts_segment) = is_writing.then(|| self.queue.admit_row(tier, time)).flatten()
         else {
             encoder.skip_row(time);
@@ -156,9 +159,13 @@ impl RowSink for Log {
         self.queue.push(QueuedRow { tier, time, starts_segment, has_large_metric, record });
     }
 
-    /// No row has been recorded yet, so the next row of each tier starts a segment.
+    fn kept_tiers(&self) -> usize {
+        self.tiers.end
+    }
+
+    /// No row of the added tiers has been recorded yet, so the next one starts a segment.
     fn take_over(&mut self) {
-        self.role = Role::Loaded;
+        self.tiers.start = 0;
     }
 
     fn forget(&mut self, id: u32) {

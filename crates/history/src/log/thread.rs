@@ -4,7 +4,9 @@
 use super::directory::Directory;
 use super::queue::Queue;
 use super::startup::Startup;
-use crate::limits::{MAX_SEGMENT_BYTES, MIN_SEGMENT_BYTES, RECENT_LOG_BYTES, SEGMENTS_PER_LOG};
+use crate::limits::{
+    MAX_SEGMENT_BYTES, MIN_SEGMENT_BYTES, RECENT_LOG_BYTES, SEGMENTS_PER_LOG, SMALL_LOG_BYTES,
+};
 use crate::owner::StoreOwner;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -87,6 +89,8 @@ fn load_and_write(
     };
 
     let mut startup = Startup::new(owner, directory, settings);
+    startup.start_writing(SMALL_LOG_BYTES);
+    startup.finish_killed_runs();
     startup.load_recent(RECENT_LOG_BYTES);
     if let Some(writer) = startup.load_all() {
         writer.run();

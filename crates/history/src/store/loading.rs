@@ -233,6 +233,11 @@ impl<'a> Loader<'a> {
         store.remove_expired_series();
     }
 
+    /// Makes new rows follow a row at `time`, which is not loaded.
+    pub(crate) fn skip_rows_until(&mut self, time: i64) {
+        self.0.timeline.last_loaded_ms = Some(time);
+    }
+
     /// Makes the time of the last row the current time, for a store that will get no snapshots.
     pub(crate) fn stop_clock(&mut self) {
         if let Some(last) = self.0.timeline.last_loaded_ms {

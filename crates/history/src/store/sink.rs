@@ -48,7 +48,10 @@ pub(crate) trait RowSink: Debug + Send {
     /// [`Timeline::without_gaps`](super::timeline::Timeline::without_gaps).
     fn end_row(&mut self, tier: usize, aging_time: i64, slowest: &[SlowOperation]);
 
-    /// Tells a sink that has only followed the rows so far that it must keep the next ones.
+    /// The number of tiers, from the finest on, whose rows it keeps once it has taken over.
+    fn kept_tiers(&self) -> usize;
+
+    /// Tells a sink to keep the next rows of the finer tiers too, which it has only followed so far.
     fn take_over(&mut self);
 
     /// Forgets a series that the store has removed, so that its ID can be reused.

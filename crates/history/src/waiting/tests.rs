@@ -104,13 +104,21 @@ impl Process {
         }
     }
 
+    /// Opens the directory, and writes new rows without loading any.
+    fn start_writing(&self) -> Startup {
+        let directory = Directory::open(&self.path).unwrap().unwrap();
+        let owner = self.history.shared.owner.clone();
+        let mut startup = Startup::new(owner, directory, self.log_settings());
+        startup.start_writing(0);
+        startup
+    }
+
     /// Loads the newest segments of each tier, which cover at least half a minute.
     fn load_recent(&self) -> Startup {
-        let directory = Directory::open(&self.path).unwrap().unwrap();
-        let owner = &self.history.shared.owner;
-        let mut startup = Startup::new(owner.clone(), directory, self.log_settings());
+        let mut startup = self.start_writing();
         startup.load_recent(1_000);
-        assert!(owner.lock().tiers()[0].oldest_time().unwrap() <= to_ms(STOP - 30));
+        let oldest = self.history.shared.owner.lock().tiers()[0].oldest_time();
+        assert!(oldest.unwrap() <= to_ms(STOP - 30));
         startup
     }
 
@@ -329,6 +337,44 @@ fn the_loaded_store_continues_the_files_of_the_recent_one() {
         process.steps(9, 1.0);
         writer.catch_up();
         process.check_files(STOP + 16);
+        process.remove_directory();
+    }
+}
+
+#[test]
+fn processes_that_are_killed_before_they_load_anything_have_written_their_rows() {
+    let mut process = Process::restarted("crash-loop");
+    let mut steps = STOP;
+    // The clock of the third is behind the stored rows.
+    for (count, next_start) in [(7, RESTART + 20), (1, 100), (12, RESTART + 60), (3, 0)] {
+        process.steps(1, 1.0);
+        let mut startup = process.start_writing();
+        if count == 12 {
+            startup.finish_killed_runs();
+        }
+        process.steps(count, 1.0);
+        startup.writer.catch_up();
+        steps += 1 + count;
+        process.check_files(steps);
+        process = Process::start(&process.path, next_start);
+    }
+    process.remove_directory();
+}
+
+#[test]
+fn each_store_continues_the_files_of_the_one_that_wrote_first() {
+    for has_first_pass in [false, true] {
+        let process = Process::restarted("succession");
+        let mut startup = process.start_writing();
+        process.steps(7, 1.0);
+        if has_first_pass {
+            startup.load_recent(1_000);
+        }
+        process.steps(6, 1.0);
+        let mut writer = startup.load_all().unwrap();
+        process.steps(9, 1.0);
+        writer.catch_up();
+        process.check_files(STOP + 22);
         process.remove_directory();
     }
 }

@@ -179,8 +179,9 @@ fn changed_tiers_load_only_their_matching_segments() {
     drop((history, new_run));
     let new_run = Run::begin(200);
     let history = builder(&dir.log()).start(&new_run.engine).unwrap();
-    // The original tiers load the 70 snapshots of both runs, and the first run's 12 steps of 5 s.
-    assert_eq!(history.persistence().unwrap().replayed_rows, 70 + 12);
+    // The original tiers load the 70 snapshots of both runs, and the first run's 13 steps of 5 s.
+    // The last of those is derived now, because the second run did not have that tier.
+    assert_eq!(history.persistence().unwrap().replayed_rows, 70 + 13);
     assert!(history.damage().is_empty(), "{:?}", history.damage());
 }
 
