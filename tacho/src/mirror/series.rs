@@ -118,6 +118,9 @@ impl Raw {
 /// Two clusters can have the same job and instance, but only one process has the same start time too.
 /// A label counts if it separates such twins for most targets, because the servers of two clusters may
 /// share a few targets.
+///
+/// Other samples cannot replace the start time. Two idle clusters from one manifest have equal ones,
+/// and merging those would let the healthy cluster hide the failure of the other.
 fn labels_between_twins<'a>(starts: impl Iterator<Item = (&'a Labels, &'a Raw)>) -> Vec<&'a str> {
     let mut targets: HashMap<_, Vec<_>> = HashMap::new();
     for (labels, raw) in starts {
