@@ -80,14 +80,15 @@
 //!
 //! [`HistoryBuilder::start`] returns immediately, and the log thread loads the directory in the
 //! background. New snapshots are added to the in-memory history in the meantime, and are written
-//! once the newest files are loaded. A window or a query gets its whole range or an error. It waits up to
+//! to disk. A window or a query gets its whole range or an error. It waits up to
 //! [`HISTORY_PATIENCE`](crate::limits::HISTORY_PATIENCE) for the missing rows. Rules and query API
 //! requests wait only during the first half second.
 //! [`History::loaded`] waits with a timeout of your choice.
 //!
-//! Before it writes new snapshots, the log thread loads only the newest 32 MiB of the finest tier
-//! and the newest file of each coarser tier, because new rows depend on the last row of each tier.
-//! If the rest of the directory is under 32 MiB, it loads the whole directory first.
+//! New snapshots wait for loading only if the directory has at most 1 MiB, or if this process wrote
+//! its last rows. A [flush](History::flush) waits until the coarser tiers are written too. For that,
+//! the log thread loads the newest 32 MiB of the finest tier and the newest file of each coarser
+//! tier, or the whole directory if the rest is under 32 MiB.
 //!
 //! An engine with a [manual clock](crate::ManualClock) can take snapshots faster than any disk
 //! stores them. Instead of dropping rows, its `refresh` therefore waits up to `HISTORY_PATIENCE`

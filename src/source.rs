@@ -88,8 +88,10 @@
 //!
 //! If one source has an HDR histogram and others have `le` buckets or a float histogram of the same
 //! name, the metric is a float histogram with the bounds that those others share. The HDR series
-//! keep their precision. If the application has a histogram of that name, a source's buckets are
-//! converted to those of the application, as for [`include`](fn@include).
+//! keep their precision. If the application has a histogram of that name, a source's `le` buckets
+//! join it under the conditions of [`include`](fn@include). Otherwise they are skipped and counted,
+//! and the source contributes only `NAME_count` and `NAME_sum`. The buckets of the `tachometer_*`
+//! metrics, which every engine has, are skipped without being counted.
 //!
 //! A bound that one source lacks stays dropped for as long as the histogram has series. When a
 //! source changes the form or the bounds of such a histogram, the series of the other sources can
