@@ -177,6 +177,18 @@ mod tests {
     }
 
     #[test]
+    fn a_span_includes_a_suspend_only_if_slewing_could_explain_it() {
+        // The system clock stands still during a suspend, and the counter may go on.
+        for (suspended, recorded) in [(9, 89), (11, 80)] {
+            let mut machine = Machine::new(3_000_000_000);
+            let before = machine.stamp_after(0);
+            machine.now.counter += suspended * machine.ticks_per_second;
+            let after = machine.stamp_after(80);
+            assert_eq!(machine.micros(before, after), recorded * 1_000_000);
+        }
+    }
+
+    #[test]
     fn a_dropped_counter_is_not_read_again() {
         let mut machine = Machine::new(3_000_000_000);
         let before = machine.stamp_after(0);
