@@ -55,10 +55,9 @@ pub(crate) struct Domain {
     pub(crate) commits_worst_case: AtomicBool,
     /// Whether any thread has made an update.
     pub(crate) has_recorded: AtomicBool,
-    /// The significant figures of each histogram. A slot keeps its precision when it is reused.
+    /// The significant figures of each histogram.
     figures: [AtomicU8; MAX_HISTOGRAMS],
-    /// The splits of each histogram, or null. A slot keeps them too, because the blocks that threads
-    /// have for it outlive a series.
+    /// The splits of each histogram, or null.
     splits: [PlainAtomicPtr<Splits>; MAX_HISTOGRAMS],
 }
 
@@ -224,11 +223,12 @@ impl Domain {
         unsafe { self.splits[slot].load(Ordering::Acquire).as_ref() }
     }
 
+    /// Sets the buckets of a histogram that is being allocated. No pool has blocks for its slot,
+    /// because the cut that freed the slot has [discarded](crate::buffer::Pool::discard) them.
     pub(crate) fn set_scheme(&self, slot: usize, figures: u8, splits: Option<&'static Splits>) {
         self.figures[slot].store(figures, Ordering::Relaxed);
-        if let Some(splits) = splits {
-            self.splits[slot].store(std::ptr::from_ref(splits).cast_mut(), Ordering::Release);
-        }
+        let splits = splits.map_or(null_mut(), |splits| std::ptr::from_ref(splits).cast_mut());
+        self.splits[slot].store(splits, Ordering::Release);
     }
 }
 

@@ -28,6 +28,8 @@ use std::sync::atomic::Ordering;
 pub const SINK: usize = 0;
 /// The slot of a histogram whose values are discarded.
 pub const DISCARD_SLOT: usize = 1;
+/// The number of histogram slots that are never allocated.
+const RESERVED_HISTOGRAMS: usize = DISCARD_SLOT + 1;
 /// A registering thread makes this many bytes of its journal resident for each histogram. That is
 /// enough for 16 values.
 const JOURNAL_BYTES_PER_HISTOGRAM: usize = 128;
@@ -52,9 +54,19 @@ pub struct SlotRange {
     pub len: usize,
 }
 
-/// What free slots must have in common to serve one request: their class, and the address of the
-/// [`Splits`] of a range's first slot, or zero.
-type Sort = (Class, usize);
+impl Class {
+    /// Free slots of histograms serve any precision and any bounds.
+    fn sort(self) -> Sort {
+        if self == Class::Scalar { Sort::Scalar } else { Sort::Histogram }
+    }
+}
+
+/// What free slots must have in common to serve one request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Sort {
+    Scalar,
+    Histogram,
+}
 
 /// The reason that slots could not be allocated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -76,7 +88,7 @@ pub struct Slots {
     /// The number of slots that were ever allocated. The reserved histogram slots, [`SINK`] and
     /// [`DISCARD_SLOT`], are included once any other histogram has been allocated.
     used: SlotCounts,
-    /// The maximum number of bytes that the buckets of all histograms together can need in a pool.
+    /// The maximum number of bytes that the buckets of all allocated histograms can need in a pool.
     worst_case_pool_bytes: usize,
     /// The first slot of each free range, by sort and length.
     free: BTreeMap<(Sort, usize), Vec<usize>>,
@@ -126,14 +138,44 @@ impl Slots {
         len: usize,
     ) -> Result<SlotRange, AllocError> {
         let shared = domain().create_shared().ok_or(AllocError::NoMemory)?;
-        let sort = sort_of(class, splits.first());
-        match self.take_free(sort, len) {
-            Some(range) => Ok(range),
-            None => self.allocate_new(shared, class, splits, len).or_else(|full| {
-                self.repartition_free(sort, len);
-                self.take_free(sort, len).ok_or(full)
-            }),
+        let mut pool_bytes = self.worst_case_pool_bytes;
+        if let Class::Histogram(figures) = class {
+            if self.used.histograms == 0 {
+                pool_bytes = RESERVED_HISTOGRAMS * worst_case_bytes(Shape::new(1).into());
+            }
+            let width = splits.len().max(1);
+            let bytes: usize = schemes(figures, splits).take(width).map(worst_case_bytes).sum();
+            pool_bytes = pool_bytes.saturating_add(bytes.saturating_mul(len / width));
+            // The shared pools must have space for every bucket, so that no value is lost when no
+            // aggregator runs.
+            if pool_bytes > shared.arena.plan.pool_bytes {
+                return Err(self.too_many(shared, class));
+            }
         }
+
+        let (range, used) = (self.take_free(class, len).map(|range| (range, self.used)))
+            .or_else(|| self.unused_range(shared, class, len))
+            .or_else(|| {
+                self.repartition_free(class.sort(), len);
+                Some((self.take_free(class, len)?, self.used))
+            })
+            .ok_or_else(|| self.too_many(shared, class))?;
+        let has_grown = (used, pool_bytes) != (self.used, self.worst_case_pool_bytes);
+        if has_grown && !domain().commit_slots(shared, used, pool_bytes) {
+            if used == self.used {
+                self.put_free(range);
+            }
+            return Err(AllocError::NoMemory);
+        }
+        if let Class::Histogram(figures) = class {
+            for (slot, scheme) in (range.slot..range.slot + len).zip(schemes(figures, splits)) {
+                domain().set_scheme(slot, figures, scheme.splits);
+            }
+        }
+        self.used = used;
+        self.worst_case_pool_bytes = pool_bytes;
+        self.wake_watchers();
+        Ok(range)
     }
 
     /// Prepares the calling thread to use `range`.
@@ -199,7 +241,7 @@ impl Slots {
         let range = if len <= room {
             self.reuse_or_allocate(Class::Scalar, &[], len).ok()?
         } else {
-            self.take_free(sort_of(Class::Scalar, None), len)?
+            self.take_free(Class::Scalar, len)?
         };
         classify(range, has_float);
         Some(range)
@@ -209,7 +251,7 @@ impl Slots {
     /// the buckets of float histograms, a few gauges would fault in every page of the gauges'
     /// columns.
     fn set_aside_single_scalars(&mut self) {
-        let singles = (sort_of(Class::Scalar, None), 1);
+        let singles = (Sort::Scalar, 1);
         if self.used.scalars >= 8 * SLOTS_PER_PAGE
             && self.free.get_mut(&singles).is_none_or(|slots| slots.is_empty())
             && let Ok(SlotRange { slot, len, .. }) =
@@ -220,64 +262,36 @@ impl Slots {
         }
     }
 
-    /// Allocates `len` slots that have never been used, and makes their memory writable.
-    fn allocate_new(
-        &mut self,
+    /// Returns `len` slots that have never been used, and the number of used slots with them.
+    fn unused_range(
+        &self,
         shared: &Shared,
         class: Class,
-        splits: &'static [Splits],
         len: usize,
-    ) -> Result<SlotRange, AllocError> {
-        let plan = shared.arena.plan;
-        let mut used = self.used;
-        let mut worst_case_pool_bytes = self.worst_case_pool_bytes;
-        let slot = match class {
-            Class::Scalar => {
-                let limit = plan.capacity.scalars;
-                if len > limit - used.scalars {
-                    let what = "counters and gauges in the process";
-                    return Err(AllocError::TooMany { what, limit });
-                }
-                used.scalars += len;
-                self.used.scalars
-            }
-            Class::Histogram(figures) => {
-                // The first allocation also accounts for the reserved slots `SINK` and
-                // `DISCARD_SLOT`.
-                if used.histograms == 0 {
-                    used.histograms = DISCARD_SLOT + 1;
-                    worst_case_pool_bytes =
-                        used.histograms * worst_case_bytes(Shape::new(1).into());
-                }
-                let slot = used.histograms;
-                // The shared pools must have space for every bucket, so that no value is lost when
-                // no aggregator runs.
-                let most_splits = splits.iter().max_by_key(|splits| splits.len());
-                let largest = Scheme { shape: Shape::new(figures), splits: most_splits };
-                let added_bytes = len.saturating_mul(worst_case_bytes(largest));
-                worst_case_pool_bytes = worst_case_pool_bytes.saturating_add(added_bytes);
-                if len > plan.capacity.histograms - slot || worst_case_pool_bytes > plan.pool_bytes
-                {
-                    return Err(AllocError::TooMany {
-                        what: "histograms in the process",
-                        limit: slot,
-                    });
-                }
-                used.histograms += len;
-                slot
+    ) -> Option<(SlotRange, SlotCounts)> {
+        let (mut used, capacity) = (self.used, shared.arena.plan.capacity);
+        let (end, limit) = match class {
+            Class::Scalar => (&mut used.scalars, capacity.scalars),
+            Class::Histogram(_) => {
+                used.histograms = used.histograms.max(RESERVED_HISTOGRAMS);
+                (&mut used.histograms, capacity.histograms)
             }
         };
-        if !domain().commit_slots(shared, used, worst_case_pool_bytes) {
-            return Err(AllocError::NoMemory);
+        let slot = *end;
+        *end = slot.checked_add(len).filter(|end| *end <= limit)?;
+        Some((SlotRange { class, slot, len }, used))
+    }
+
+    fn too_many(&self, shared: &Shared, class: Class) -> AllocError {
+        if class == Class::Scalar {
+            let limit = shared.arena.plan.capacity.scalars;
+            return AllocError::TooMany { what: "counters and gauges in the process", limit };
         }
-        if let Class::Histogram(figures) = class {
-            let mut splits = splits.iter().cycle();
-            (slot..slot + len).for_each(|slot| domain().set_scheme(slot, figures, splits.next()));
-        }
-        self.used = used;
-        self.worst_case_pool_bytes = worst_case_pool_bytes;
-        self.wake_watchers();
-        Ok(SlotRange { class, slot, len })
+        // The limit depends on the sizes of the histograms, so report how many there are.
+        let free =
+            self.free.range((Sort::Histogram, 0)..).map(|((_, len), slots)| len * slots.len());
+        let limit = self.used.histograms.max(RESERVED_HISTOGRAMS) - free.sum::<usize>();
+        AllocError::TooMany { what: "histograms in the process", limit }
     }
 
     /// Prepares the calling thread for every slot. From now on, enough of the shared pools is also
@@ -327,9 +341,14 @@ impl Slots {
         self.watchers.push(wake);
     }
 
-    fn take_free(&mut self, sort: Sort, len: usize) -> Option<SlotRange> {
-        let slot = self.free.get_mut(&(sort, len))?.pop()?;
-        Some(SlotRange { class: sort.0, slot, len })
+    fn take_free(&mut self, class: Class, len: usize) -> Option<SlotRange> {
+        let slot = self.free.get_mut(&(class.sort(), len))?.pop()?;
+        Some(SlotRange { class, slot, len })
+    }
+
+    fn put_free(&mut self, range: SlotRange) {
+        self.last_partition = None;
+        self.free.entry((range.class.sort(), range.len)).or_default().push(range.slot);
     }
 
     /// Joins the neighbouring free slots of a sort and splits them into ranges of `len`, so that
@@ -362,15 +381,19 @@ impl Slots {
 
     /// Makes a range available again, after a cut has reset its values.
     pub(crate) fn recycle(&mut self, range: SlotRange) {
-        self.last_partition = None;
-        let splits = if range.class == Class::Scalar { None } else { domain().splits(range.slot) };
-        let sort = sort_of(range.class, splits);
-        self.free.entry((sort, range.len)).or_default().push(range.slot);
+        if range.class != Class::Scalar {
+            for slot in range.slot..range.slot + range.len {
+                self.worst_case_pool_bytes -= worst_case_bytes(domain().scheme(slot));
+            }
+        }
+        self.put_free(range);
     }
 }
 
-fn sort_of(class: Class, splits: Option<&Splits>) -> Sort {
-    (class, splits.map_or(0, |splits| std::ptr::from_ref(splits).addr()))
+/// Returns the schemes of neighbouring histograms, which take the elements of `splits` in turn.
+fn schemes(figures: u8, splits: &'static [Splits]) -> impl Iterator<Item = Scheme> {
+    let (shape, mut splits) = (Shape::new(figures), splits.iter().cycle());
+    std::iter::repeat_with(move || Scheme { shape, splits: splits.next() })
 }
 
 /// Tells the cut how to read a range of counters that has just been allocated.

@@ -19,8 +19,10 @@ use crate::sync::{AtomicU64, Ordering};
 
 /// The offset, within a descriptor, of the link to the previously allocated descriptor.
 const NEXT: usize = 0;
-/// The offset, within a descriptor, of the histogram's slot.
+/// The offset, within a descriptor, of the histogram's slot, or of [`DISCARDED`].
 const SLOT: usize = 8;
+/// Replaces the slot in the descriptor of a histogram that has ended.
+const DISCARDED: u64 = u64::MAX;
 /// The offset, within a descriptor, of the link to the histogram's newest exemplar.
 pub(super) const EXEMPLARS: usize = 16;
 /// The offset, within a descriptor, of the smallest value in its buckets. An empty descriptor holds
@@ -97,14 +99,39 @@ impl Pool<'_> {
         Some(resolve_link(self.buffer, link))
     }
 
-    /// Returns the slot and the descriptor of each histogram in the pool.
-    pub(super) fn descriptors(self) -> impl Iterator<Item = (usize, ArenaPtr)> {
+    /// Returns each descriptor in the pool, with the word at [`SLOT`].
+    fn all_descriptors(self) -> impl Iterator<Item = (u64, ArenaPtr)> {
         let mut link = load_link(self.buffer.word(NEWEST_DESCRIPTOR));
         std::iter::from_fn(move || {
             let descriptor = (link != 0).then(|| resolve_link(self.buffer, link))?;
             link = descriptor.load(NEXT);
-            Some((descriptor.load(SLOT) as usize, descriptor))
+            Some((descriptor.load(SLOT), descriptor))
         })
+    }
+
+    /// Returns the slot and the descriptor of each histogram in the pool.
+    pub(super) fn descriptors(self) -> impl Iterator<Item = (usize, ArenaPtr)> {
+        let live = self.all_descriptors().filter(|(slot, _)| *slot != DISCARDED);
+        live.map(|(slot, descriptor)| (slot as usize, descriptor))
+    }
+
+    /// Forgets the empty buckets of a histogram whose slot the cut is freeing, because the next
+    /// histogram in that slot may have another precision or other bounds.
+    ///
+    /// The buffer's thread may be recording in other histograms. It uses this link only in updates
+    /// of `slot`. The cut has waited for the earlier ones, and later ones follow the next allocation
+    /// of the slot. Only the cut reads the slot of a descriptor.
+    pub(crate) fn discard(self, slot: usize) {
+        if slot < self.arena.committed_histograms()
+            && let link @ 1.. = self.buffer.take(descriptor_link_offset(slot))
+        {
+            resolve_link(self.buffer, link).store(SLOT, DISCARDED);
+        }
+    }
+
+    /// Whether [discarded](Pool::discard) buckets take space, which only [`Pool::clear`] frees.
+    pub(crate) fn has_discarded(self) -> bool {
+        self.all_descriptors().any(|(slot, _)| slot == DISCARDED)
     }
 
     /// The bytes that are in use.

@@ -26,6 +26,7 @@ use crate::slots::{Class, SlotRange};
 use crate::storage::layout::{DEFERRED, GROUP_FLAGS, GROUPED, JOURNAL_BYTES, SLOTS_PER_LINE, TORN};
 use crate::sync::weaken::{Site, is_weakened};
 use crate::sync::{Ordering, barrier, fence};
+use std::cell::LazyCell;
 use std::time::Duration;
 
 /// The maximum number of flips that a cut makes to find a moment at which no group is open. It is
@@ -376,8 +377,10 @@ impl Cutter {
 
         let backlog = self.residency.take_backlog(buffer);
         let bytes = pool.used_bytes() - journal::bytes_in_pool(pool.buffer);
-        // Discard buckets that are no faster than the journal, and resize the journal.
-        if !self.modes.review_buckets(buffer.shard, BucketUse { blocks, values, bytes }, self.now) {
+        // Drop buckets that are no faster than the journal, and resize the journal. A thread that
+        // stays in buckets allocates them again, without those of histograms that have ended.
+        let used = BucketUse { blocks, values, bytes };
+        if !self.modes.review_buckets(buffer.shard, used, self.now) || pool.has_discarded() {
             let capacity = journal::capacity(pool.buffer);
             journal::reset(pool, next_journal_bytes(capacity, backlog, values, bytes));
             if journal::capacity(pool.buffer) != capacity {
@@ -427,6 +430,11 @@ impl Cutter {
             return;
         }
         let sampling_shards = Vec::from_iter(domain().shards.iter().filter(|it| it.has_sampled()));
+        // The shared pools keep no buckets, because each drain clears them.
+        let pools = LazyCell::new(|| {
+            let pools = StampedBuffer::all().map(StampedBuffer::pool);
+            Vec::from_iter(pools.filter(|pool| pool.used_bytes() > 0))
+        });
         for RetiredRange { range, .. } in self.retired.slots.drain(..) {
             for slot in range.slot..range.slot + range.len {
                 match range.class {
@@ -434,6 +442,7 @@ impl Cutter {
                     Class::Histogram(_) => {
                         self.histograms.reset(slot);
                         sampling_shards.iter().for_each(|shard| shard.reset_sampling(slot));
+                        pools.iter().for_each(|pool| pool.discard(slot));
                     }
                 }
             }

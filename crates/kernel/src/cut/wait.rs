@@ -39,13 +39,14 @@ pub(super) struct StampedBuffer {
 }
 
 impl StampedBuffer {
+    /// The buffers of all threads, including the free ones.
+    pub(super) fn all() -> impl Iterator<Item = StampedBuffer> {
+        domain().shards.iter().flat_map(|shard| [0, 1].map(|index| StampedBuffer { shard, index }))
+    }
+
     /// The buffers that are stamped with `epoch` or an earlier epoch.
     pub(super) fn up_to(epoch: u64) -> impl Iterator<Item = StampedBuffer> {
-        let all = domain()
-            .shards
-            .iter()
-            .flat_map(|shard| [0, 1].map(|index| StampedBuffer { shard, index }));
-        all.filter(move |buffer| buffer.is_up_to(epoch))
+        StampedBuffer::all().filter(move |buffer| buffer.is_up_to(epoch))
     }
 
     /// Whether the buffer is stamped with `epoch` or an earlier epoch.

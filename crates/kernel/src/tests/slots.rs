@@ -1,13 +1,15 @@
 //! Tests of allocating, retiring and reusing [slots](crate::slots).
 
 use super::*;
+use crate::histogram::{Counts, Shape, Splits};
 use crate::limits::{MANY_HISTOGRAMS, MAX_HISTOGRAMS, MAX_SHARDS};
 use crate::retire;
+use crate::shard::TRIMMING;
 use crate::slots::{AllocError, SlotRange};
 use crate::storage::layout::SlotCounts;
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 #[test]
 fn a_retired_slot_is_zero_when_a_complete_cut_has_freed_it() {
@@ -42,13 +44,96 @@ fn a_retired_slot_is_zero_when_a_complete_cut_has_freed_it() {
         );
         assert_eq!(locks::cutter().version(old as usize), 2);
         assert!(locks::cutter().changed_scalars(1).unwrap().any(|slot| slot == gauge as usize));
-        // Freed slots are reused, but a histogram's slot only for the same precision.
-        assert_eq!((allocate(Class::Histogram(1), 1), new_histogram()), (4, old));
+        // Freed slots are reused, a histogram's slot also for another precision.
+        assert_eq!((allocate(Class::Histogram(1), 1), new_histogram()), (old, 4));
         assert_eq!((allocate(Class::Scalar, 2), allocate(Class::Scalar, 2)), (counter, 7));
 
         // Slot 8 was allocated after the last cut, so no cut has seen it yet.
         retire(SlotRange { class: Class::Scalar, slot: 8, len: 1 });
         assert!(locks::reclaim(Duration::ZERO));
+    });
+}
+
+/// Makes histograms of random precisions and bounds one after another, in a thread that keeps its
+/// buckets. Each must have exactly its own values, and neither slots nor buckets may pile up.
+fn replace_histograms(rounds: u64) {
+    let complete_cut = || assert!(locks::cut(&mut locks::cutter(), FOREVER).is_complete());
+    let (kept, mut random) = (new_histogram(), Random(1));
+    for round in 1..=rounds {
+        let figures = 1 + random.below(3) as u8;
+        let mut bounds = Vec::from_iter((0..random.below(20)).map(|_| random.next() % 9_000));
+        bounds.sort_unstable();
+        let splits = &*vec![Splits::new(Shape::new(figures), bounds.clone().into())].leak();
+        let (splits, mut expected) = match round % 4 {
+            0 => (&[][..], Counts::new(Shape::new(figures))),
+            _ => (splits, Counts::with_splits(&splits[0])),
+        };
+        let range = match splits {
+            [] => locks::setup().allocate(Class::Histogram(figures), 1).unwrap(),
+            _ => locks::setup().allocate_with_splits(figures, splits, 1).unwrap(),
+        };
+        for taken in [0, 1] {
+            // Holding one buffer makes the thread use the other.
+            let is_taken = local_shard().take_buffer(taken, TRIMMING);
+            local_shard().set_bucket_allowance(1 << 20);
+            for value in bounds.iter().flat_map(|&bound| [bound, bound + 1]).chain([5_000]) {
+                observe(range.slot as u32, value);
+                expected.record_n(value, 1);
+            }
+            observe(kept, 7);
+            if is_taken {
+                local_shard().free_buffer(taken);
+            }
+            complete_cut();
+        }
+        let counts = locks::cutter().counts(range.slot).unwrap().to_counts().into_owned();
+        assert_eq!((&counts, counts.pieces()), (&expected, expected.pieces()), "round {round}");
+        assert_eq!((range.slot as u32, count_and_sum(kept).0), (kept + 1, 2 * round));
+        retire(range);
+        complete_cut();
+    }
+    let arena = &local_shard().arena;
+    for buffer in arena.buffers {
+        assert!(crate::buffer::Pool { arena, buffer }.used_bytes() < 64 << 10);
+    }
+}
+
+#[test]
+fn a_freed_slot_serves_a_histogram_of_any_precision_and_bounds() {
+    in_new_process(|| replace_histograms(200));
+}
+
+#[test]
+fn a_freed_slot_serves_another_histogram_while_another_thread_cuts() {
+    in_new_process(|| {
+        static IS_DONE: AtomicBool = AtomicBool::new(false);
+        let cutter = thread::spawn(|| {
+            while !IS_DONE.load(Ordering::Relaxed) {
+                cut();
+                thread::sleep(Duration::from_micros(50));
+            }
+        });
+        replace_histograms(500);
+        IS_DONE.store(true, Ordering::Relaxed);
+        cutter.join().unwrap();
+    });
+}
+
+#[test]
+#[cfg_attr(tachometer_portable, ignore = "expects 64 GiB of shared storage")]
+fn freed_histograms_count_towards_no_limit() {
+    in_new_process(|| {
+        let fill = |figures| {
+            let allocate = || locks::setup().allocate(Class::Histogram(figures), 1_000).ok();
+            let ranges = Vec::from_iter(std::iter::from_fn(allocate));
+            ranges.iter().copied().for_each(retire);
+            assert!(ranges.is_empty() || locks::reclaim(FOREVER));
+            ranges.len()
+        };
+        // The shared pool limits histograms of three figures, and the slots limit those of one.
+        let (precise, coarse) = (fill(3), MAX_HISTOGRAMS / 1_000);
+        assert!((1..coarse).contains(&precise));
+        assert_eq!([1, 3, 1].map(fill), [coarse, precise, coarse]);
     });
 }
 
