@@ -243,8 +243,11 @@ pub(crate) fn record_shared(
         return false;
     };
     let side_count = layout.side_count(scheme.splits, value);
-    let count = side_count.unwrap_or(layout.offset(value >> layout.shift(), 8));
-    pool.buffer.word(count).fetch_add(n, Ordering::Relaxed);
+    let count = pool.buffer.word(side_count.unwrap_or(layout.offset(value >> layout.shift(), 8)));
+    // The count saturates: any addition that follows this store wraps too, and repeats it.
+    if count.fetch_add(n, Ordering::Relaxed).checked_add(n).is_none() {
+        count.store(u64::MAX, Ordering::Relaxed);
+    }
     let added = u128::from(value) * u128::from(n);
     let low = descriptor.word(entry_offset(value) + SUM).fetch_add(added as u64, Ordering::Relaxed);
     if let carry @ 1.. = ((u128::from(low) + added) >> 64) as u64

@@ -6,7 +6,7 @@
 use super::exemplars::{Exemplar, Exemplars};
 use crate::buffer::{Pool, ReadMode, buckets, exemplars, journal};
 use crate::domain::domain;
-use crate::histogram::{Counts, Extremes, SharedCounts};
+use crate::histogram::{Counts, Extremes, Piece, SharedCounts};
 use crate::prefetch;
 use crate::storage::ArenaPtr;
 use crate::sync::weaken::{Site, is_weakened};
@@ -186,8 +186,11 @@ impl Histograms {
                 self.provisional.push((block.slot, counts));
             }
             let counts = self.buckets_mut(block.slot, block.extremes);
+            let room = counts.room();
             counts.add_block(block.lowest, block.buckets, block.sum, block.extremes, is_draining);
-            block.pieces.iter().for_each(|piece| counts.add_piece(*piece));
+            for &piece in block.pieces {
+                counts.add_piece(Piece { count: piece.count.min(room), ..piece });
+            }
         });
         self.scratch = scratch;
         if is_draining {

@@ -194,17 +194,6 @@ impl CellVec {
             CellVec::U64(_) => unreachable!("64-bit cells saturate"),
         }
     }
-
-    /// Caps each count at an equal share of `u64::MAX`, so that their sum fits in 64 bits. The sum
-    /// of narrower cells always fits.
-    pub(super) fn cap_counts(&mut self) {
-        if let CellVec::U64(cells) = self {
-            let max_count = u64::MAX / cells.len() as u64;
-            for count in cells.iter_mut() {
-                *count = (*count).min(max_count);
-            }
-        }
-    }
 }
 
 impl PartialEq for CellVec {

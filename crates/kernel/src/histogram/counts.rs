@@ -19,8 +19,8 @@ use std::ops::Range;
 /// the width and the [pieces](Piece).
 ///
 /// The counts of all buckets add up to [`Counts::count`] without overflow. When the total reaches
-/// `u64::MAX`, which takes an unrealistically large `n` in [`Counts::record_n`], each bucket is
-/// capped at an equal share of `u64::MAX`. Sums saturate.
+/// `u64::MAX`, which takes an unrealistically large `n` in [`Counts::record_n`], the histogram is
+/// *full*. It then leaves out all further values, so that its buckets and its sum still agree.
 #[derive(Clone, Debug)]
 pub struct Counts {
     shape: Shape,
@@ -204,7 +204,7 @@ impl Counts {
             let (_, high) = self.shape.bucket_of(bound);
             let above = pieces.iter().take_while(|piece| piece.above.bound < high);
             let above = above.map(|piece| piece.count).fold(0, u64::saturating_add);
-            // A bucket has fewer values than its pieces if it was capped, or comes from bad input.
+            // A full histogram, or bad input, can have a bucket with fewer values than its pieces.
             below + partial - above.min(cells.get(end - 1))
         })
     }
@@ -242,25 +242,35 @@ impl Counts {
         self.entries.binary_search_by_key(&octave, |entry| entry.octave.into())
     }
 
-    /// Adds `(bucket index, count)` pairs and the `sum` of their values to an octave. At least one
-    /// count must be nonzero.
+    /// The number of values that can still be added.
+    #[inline]
+    pub(crate) fn room(&self) -> u64 {
+        u64::MAX - self.count
+    }
+
+    /// Adds `(bucket index, count)` pairs and the `sum` of their values to an octave, as far as there
+    /// is room. At least one count must be nonzero.
     ///
-    /// The total count saturates, so the caller must then call [`Counts::cap_if_saturated`].
+    /// The caller must then widen the extremes, and call [`Counts::fit_if_full`].
     #[inline]
     fn add(&mut self, octave: usize, buckets: impl IntoIterator<Item = (usize, u64)>, sum: u128) {
+        let room @ 1.. = self.room() else { return };
         let position = self.position(octave).unwrap_or_else(|position| {
             self.insert_octave(position, octave);
             position
         });
         let entry = &mut self.entries[position];
-        let mut count = 0u64;
+        let (mut count, mut offered) = (0, 0);
         for (index, n) in buckets {
-            self.cells.add(entry.start as usize + index, n);
-            count = count.saturating_add(n);
+            let fitting = n.min(room - count);
+            self.cells.add(entry.start as usize + index, fitting);
+            count += fitting;
+            offered += u128::from(n);
         }
-        entry.count = entry.count.saturating_add(count);
+        let sum = if offered == count.into() { sum } else { sum / offered * u128::from(count) };
+        entry.count += count;
         entry.sum = entry.sum.saturating_add(sum);
-        self.count = self.count.saturating_add(count);
+        self.count += count;
         self.sum = self.sum.saturating_add(sum);
     }
 
@@ -278,18 +288,31 @@ impl Counts {
             .insert(position, OctaveEntry { octave: octave as u8, start, count: 0, sum: 0 });
     }
 
-    /// Caps the count of each bucket if the total count has saturated, so that sums of counts do
-    /// not overflow.
+    /// Makes the sums and the extremes agree with the buckets if the histogram has just become full,
+    /// because they may include values that were left out.
     #[inline]
-    fn cap_if_saturated(&mut self) {
-        if self.count < u64::MAX {
-            return;
+    fn fit_if_full(&mut self) {
+        if self.room() == 0 {
+            self.fit_to_buckets();
         }
-        self.cells.cap_counts();
-        for entry in &mut self.entries {
-            let cells = self.cells.slice(entry.range(self.shape));
-            entry.count = cells.sum(0..cells.len());
+    }
+
+    #[cold]
+    fn fit_to_buckets(&mut self) {
+        let sums = Vec::from_iter(self.octaves().map(|octave| {
+            let (mut least, mut most) = (0, 0);
+            for (index, n) in octave.cells.non_empty() {
+                let (low, high) = self.shape.bounds(octave.index, index);
+                least += u128::from(low) * u128::from(n);
+                most += u128::from(high) * u128::from(n);
+            }
+            octave.sum.clamp(least, most)
+        }));
+        self.set_sums(&sums);
+        let bounds = || self.buckets().map(|(low, high, _)| (low, high));
+        let ends = bounds().next().zip(bounds().last());
+        if let Some((first, last)) = ends {
+            self.extremes = record::fit_extremes(self.extremes, first, last);
         }
-        self.count = self.entries.iter().map(|entry| entry.count).sum();
     }
 }

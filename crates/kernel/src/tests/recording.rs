@@ -333,3 +333,29 @@ fn the_state_of_the_placeholder_buffer_is_ignored() {
         assert_eq!((cut().buffers_read, total(slot)), (1, 1));
     });
 }
+
+#[test]
+fn huge_weights_saturate_a_histogram_in_the_journal_and_in_the_shared_pool() {
+    in_new_process(|| {
+        use crate::histogram::{Shape, Splits};
+        // The bucket from 1,000 to 1,003 has a split.
+        let splits = &*vec![Splits::new(Shape::new(2), [1_001].into())].leak();
+        new_histogram();
+        for worker in [Worker::shardless(), Worker::new()] {
+            let slot = locks::setup().allocate_with_splits(2, splits, 1).unwrap().slot;
+            let record = |value, n| {
+                worker.run(move || _ = update(Update::Record { slot: slot as u32, value, n }));
+            };
+            record(1_000, 3);
+            for values in [[1_003; 2], [1_003, 5], [1_000, 1 << 40]] {
+                cut();
+                values.into_iter().for_each(|value| record(value, 1 << 63));
+            }
+            cut();
+            let counts = locks::cutter().counts(slot).unwrap().to_counts().into_owned();
+            assert!(counts.cumulative(&[999, 1_001, 1_003]).eq([0, 3, u64::MAX]));
+            assert_eq!((counts.count(), counts.extremes().max), (u64::MAX, 1_003));
+            assert!((1_000..=1_003).contains(&(counts.sum() / u128::from(u64::MAX))));
+        }
+    });
+}

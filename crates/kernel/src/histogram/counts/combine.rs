@@ -1,20 +1,21 @@
 //! Adds and subtracts histograms of the same shape.
 
 use super::{Counts, Octave};
-use crate::histogram::Extremes;
+use crate::histogram::{Extremes, Piece};
 
 impl Counts {
     /// Adds the values of `other`, which has the same shape.
     pub fn merge(&mut self, other: &Counts) {
         debug_assert_eq!(self.shape, other.shape);
+        let room @ 1.. = self.room() else { return };
         for octave in other.octaves() {
             self.add(octave.index, octave.cells.non_empty(), octave.sum);
         }
         for &piece in &other.pieces {
-            self.add_piece(piece);
+            self.add_piece(Piece { count: piece.count.min(room), ..piece });
         }
         self.extremes.widen(other.extremes);
-        self.cap_if_saturated();
+        self.fit_if_full();
     }
 
     /// The values that were added since `earlier`, which has the same shape. `None` if a bucket has

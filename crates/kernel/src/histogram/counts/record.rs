@@ -63,7 +63,7 @@ impl Counts {
 
     /// Records `value` `n` times.
     pub fn record_n(&mut self, value: u64, n: u64) {
-        if n > 0 {
+        if let n @ 1.. = n.min(self.room()) {
             self.count_in_piece(value, n);
             self.count_in_bucket(value, n);
         }
@@ -73,26 +73,19 @@ impl Counts {
         let (octave, index) = self.shape.locate(value);
         self.add(octave, [(index, n)], u128::from(value) * u128::from(n));
         self.extremes.widen(Extremes::new(value, value));
-        self.cap_if_saturated();
     }
 
     /// Adds `n` values that add up to `sum` to the bucket of `value`. The extremes grow to include
     /// the whole bucket.
-    ///
-    /// This method is for restoring a stored histogram, which must come back unchanged. So it caps
-    /// the buckets only if the total count would exceed `u64::MAX`, not if it equals `u64::MAX`.
     pub fn add_bucket(&mut self, value: u64, n: u64, sum: u128) {
-        if n == 0 {
+        if n == 0 || self.room() == 0 {
             return;
         }
-        let overflows = self.count.checked_add(n).is_none();
         let (octave, index) = self.shape.locate(value);
         self.add(octave, [(index, n)], sum);
         let (low, high) = self.shape.bounds(octave, index);
         self.extremes.widen(Extremes::new(low, high));
-        if overflows {
-            self.cap_if_saturated();
-        }
+        self.fit_if_full();
     }
 
     /// Adds the counts of consecutive `buckets` of one octave, the first of which has the lower
@@ -118,7 +111,7 @@ impl Counts {
         let (octave, offset) = shape.locate(first);
         debug_assert!(offset + buckets.len() <= shape.buckets(octave), "a block is in one octave");
         let counts = || Cells::U64(buckets).non_empty().map(|(index, n)| (offset + index, n));
-        let Some((lowest, _)) = counts().next() else { return };
+        let (Some((lowest, _)), 1..) = (counts().next(), self.room()) else { return };
 
         let mut highest = lowest;
         let (mut count, mut min_sum) = (0u64, 0u128);
@@ -139,7 +132,7 @@ impl Counts {
         } else {
             fit_extremes(extremes, shape.bounds(octave, lowest), shape.bounds(octave, highest))
         });
-        self.cap_if_saturated();
+        self.fit_if_full();
     }
 }
 
@@ -193,7 +186,7 @@ fn recover_sum(sum: u64, min_sum: u128, slack: u64) -> u128 {
 ///
 /// A maximum outside its bucket is clamped, and a minimum outside its bucket becomes the bucket's
 /// lower bound. If `extremes` is empty, both become the lower bounds of their buckets.
-fn fit_extremes(extremes: Extremes, first: (u64, u64), last: (u64, u64)) -> Extremes {
+pub(super) fn fit_extremes(extremes: Extremes, first: (u64, u64), last: (u64, u64)) -> Extremes {
     let min = !extremes.not_min;
     let is_min_valid = !extremes.is_empty() && (first.0..=first.1).contains(&min);
     let min = if is_min_valid { min } else { first.0 };

@@ -216,40 +216,43 @@ fn inexact_extremes_are_fitted_to_the_buckets() {
 }
 
 #[test]
-fn counts_that_overflow_are_limited() {
-    // Each of the 256 buckets of octave 0 is capped at an equal share of `u64::MAX`.
-    let max_count = u64::MAX / 256;
-    let full = counts_of(SHAPE, &[(1, 5), (2, u64::MAX - 6)]);
-    assert_eq!(full.count(), u64::MAX - 1);
-    let additions: [fn(&mut Counts); 6] = [
-        |counts| counts.record_all(&[2]),
-        |counts| counts.record_n(2, 1),
-        |counts| counts.record_n(2, u64::MAX),
-        |counts| counts.add_bucket(2, 2, 4),
-        |counts| counts.add_block(2, &[9], 18, Extremes::new(2, 2), true),
-        |counts| counts.merge(&counts_of(SHAPE, &[(2, 9)])),
+fn a_histogram_keeps_exactly_the_values_that_its_count_has_room_for() {
+    let earlier = [(1, 5), (2, u64::MAX - 7)];
+    let additions: [fn(&mut Counts, u64); 6] = [
+        |counts, value| counts.record_all(&[value; 3]),
+        |counts, value| counts.record_n(value, 2),
+        |counts, value| counts.record_n(value, u64::MAX),
+        |counts, value| counts.add_bucket(value, 9, 9 * u128::from(value)),
+        |counts, value| {
+            let (first, _) = bucket(SHAPE, value);
+            counts.add_block(first, &[9], 9 * u128::from(value), Extremes::new(value, value), true);
+        },
+        |counts, value| counts.merge(&counts_of(SHAPE, &[(value, 9), (1 << 50, 1)])),
     ];
-    for add in additions {
-        let mut counts = full.clone();
-        add(&mut counts);
-        assert!(counts.buckets().eq([(1, 1, 5), (2, 2, max_count)]));
-        assert_eq!([counts.count(), counts.octaves().next().unwrap().count], [max_count + 5; 2]);
-        assert!(counts.sum() > full.sum());
+    for (index, add) in additions.into_iter().enumerate() {
+        // Each value is the last of its bucket, as is the maximum of a restored bucket.
+        for value in [2, 100, 1_003] {
+            let mut counts = counts_of(SHAPE, &earlier);
+            let expected = counts_of(SHAPE, &[earlier[0], earlier[1], (value, 2)]);
+            add(&mut counts, value);
+            assert_eq!(counts.count(), u64::MAX, "{index}");
+            assert_eq!(counts.sum(), 5 + 2 * u128::from(u64::MAX - 7) + 2 * u128::from(value));
+            assert!(counts.buckets().eq(expected.buckets()), "{index}");
+            for later in [0, 1 << 40] {
+                add(&mut counts, later);
+                assert_eq!(counts, expected, "{index}, {value}, {later}");
+            }
+        }
     }
-    // `add_bucket` allows a total of exactly `u64::MAX`.
-    let mut restored = full.clone();
-    restored.add_bucket(2, 1, 2);
-    assert_eq!(restored.count(), u64::MAX);
 }
 
 #[test]
-fn sums_saturate() {
+fn the_largest_sum_is_exact() {
     let mut counts = Counts::new(SHAPE);
-    counts.add_block(1 << 63, &[u64::MAX; 128], 1, Extremes::new(1 << 63, u64::MAX), true);
     counts.record_n(u64::MAX, u64::MAX);
+    counts.add_block(1 << 63, &[u64::MAX; 128], 1, Extremes::new(1 << 63, u64::MAX), true);
     counts.record_all(&[u64::MAX, 1, 1]);
-    assert_eq!(counts.sum(), u128::MAX);
-    assert_eq!(counts.count(), counts.buckets().map(|(_, _, n)| n).sum());
+    assert_eq!((counts.count(), counts.sum()), (u64::MAX, u128::from(u64::MAX).pow(2)));
 }
 
 #[test]
