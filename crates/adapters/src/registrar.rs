@@ -26,7 +26,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use tachometer_engine::adapter::{
-    GaugeChange, Lease, OmittedValues, SlotGuard, configured_family_limit, register_slot,
+    GaugeChange, Lease, OmittedValues, SlotGuard, chosen_family_limit, register_slot,
     scope_without_overridden, shared, unbind,
 };
 use tachometer_engine::columns::is_histogram;
@@ -182,11 +182,14 @@ impl Registrar {
     }
 
     pub(crate) fn limit(&self) -> usize {
-        let limit = self.limit.load(Ordering::Relaxed);
-        if limit != UNSET_LIMIT {
-            return limit;
+        self.chosen_limit().unwrap_or(DEFAULT_FAMILY_LIMIT)
+    }
+
+    fn chosen_limit(&self) -> Option<usize> {
+        match self.limit.load(Ordering::Relaxed) {
+            UNSET_LIMIT => self.registry.upgrade().as_ref().and_then(chosen_family_limit),
+            limit => Some(limit),
         }
-        self.registry.upgrade().as_ref().map_or(DEFAULT_FAMILY_LIMIT, configured_family_limit)
     }
 
     /// Gives metrics the names that `metrics-exporter-prometheus` gives them.
@@ -305,7 +308,7 @@ impl Registrar {
         let labels = self.sanitized_labels(kind, labels);
         let (series, no_series) = (table.series.get(&key), MetricSeries::default());
         let is_overflow =
-            series.unwrap_or(&no_series).is_beyond(self.limit(), &labels, beyond_limit);
+            series.unwrap_or(&no_series).is_beyond(self.chosen_limit(), &labels, beyond_limit);
 
         let register = |labels: &LabelSlice| {
             let unit = if kind == Kind::Histogram { info.conversion.unit } else { Unit::None };
@@ -346,7 +349,7 @@ impl Registrar {
             (self.normalized_name(name), self.sanitized_labels(Kind::Gauge, labels));
         let mut table = self.table.lock();
         let series = table.series.entry(key).or_default();
-        let is_beyond = series.is_beyond(self.limit(), &labels, beyond_limit);
+        let is_beyond = series.is_beyond(self.chosen_limit(), &labels, beyond_limit);
         if is_beyond {
             series.change_balance(&labels, change);
         }
@@ -387,7 +390,7 @@ impl Registrar {
         series.size.add(&labels);
         series.by_labels.insert(labels, CountedSeries { slot, _watch: watch });
         let mut all_labels = series.by_labels.keys().map(|labels| &**labels);
-        series.size.warn_if_large(&name, self.limit(), &mut all_labels);
+        series.size.warn_if_large(&name, self.chosen_limit(), &mut all_labels);
         true
     }
 

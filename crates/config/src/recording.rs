@@ -47,9 +47,11 @@ impl RecordingConfig {
 
     /// Converts this section to registry settings.
     pub fn settings(&self) -> RegistrySettings {
-        let settings = RegistrySettings::new()
-            .precision(self.default_precision.0)
-            .family_limit(self.family_limit);
+        let mut settings = RegistrySettings::new().precision(self.default_precision.0);
+        // A file that spells out the defaults must mean the same as an empty one.
+        if self.family_limit != DEFAULT_FAMILY_LIMIT {
+            settings = settings.family_limit(self.family_limit);
+        }
         let by_name = self.precision.iter();
         by_name.fold(settings, |settings, (name, figures)| settings.precision_of(name, figures.0))
     }

@@ -29,7 +29,9 @@ pub use crate::registry::collectors::{
     add_named_collector, add_weak_collector, keep_while_running, when_running,
 };
 pub use crate::registry::combinations::{combinations_of, declare_combination};
-pub use crate::registry::configure::{configured_buckets, configured_family_limit};
+pub use crate::registry::configure::{
+    chosen_family_limit, configured_buckets, configured_family_limit,
+};
 pub use crate::registry::dynamic::size::FamilySize;
 pub use crate::registry::expiry::{add_sweeper, unbind};
 pub use crate::registry::idle::{ExpiryAction, IdleState, Sweep, SweepContext};

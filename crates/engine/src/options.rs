@@ -16,6 +16,8 @@ pub(crate) struct Options {
     pub(crate) is_whole: bool,
     /// The maximum number of series in a family.
     pub(crate) limit: Option<usize>,
+    /// Whether a family without a limit leaves the registry's settings open to change.
+    pub(crate) follows_settings: bool,
     /// How long a series of a family may go without updates before it is removed.
     pub(crate) expire_after: Option<Duration>,
     /// The encoding of each label of a family. Empty if their number is known only at run time.
@@ -29,6 +31,7 @@ impl Options {
         buckets: Buckets::Auto,
         is_whole: false,
         limit: None,
+        follows_settings: false,
         expire_after: None,
         encodings: &[],
     };

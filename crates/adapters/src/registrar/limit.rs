@@ -69,7 +69,12 @@ impl MetricSeries {
     }
 
     /// Whether `labels` get no series of their own.
-    pub(super) fn is_beyond(&self, limit: usize, labels: &LabelSlice, rule: BeyondLimit) -> bool {
+    pub(super) fn is_beyond(
+        &self,
+        limit: Option<usize>,
+        labels: &LabelSlice,
+        rule: BeyondLimit,
+    ) -> bool {
         let may_have_balance =
             || self.has_forgotten_balance || self.balances.contains_key(&HASHER.hash_one(labels));
         !self.by_labels.contains_key(labels)

@@ -6,7 +6,6 @@ use crate::declaration::{Bundle, Series};
 use crate::logging::{Level, log_message};
 use crate::options::Options;
 use crate::registry::companions::peak_help;
-use crate::registry::configure::configured_family_limit;
 use crate::registry::early_metrics::EarlyMetric;
 use crate::registry::name_precedence::GivesWay;
 use crate::registry::{declare_once, declare_unused, with_new_owner};
@@ -181,13 +180,11 @@ impl Entry {
         }
     }
 
-    /// Like [`Entry::builder`], but states a family's limit, because a family without one would
-    /// make the settings of `registry` final.
+    /// Like [`Entry::builder`], but a family without a limit does not make the settings of
+    /// `registry` final.
     fn global_builder<'a>(&self, registry: &'a Registry) -> MetricBuilder<'a> {
         let mut metric = self.builder(registry);
-        if self.has_default_limit() {
-            metric.options.limit = Some(configured_family_limit(registry));
-        }
+        metric.options.follows_settings = true;
         metric
     }
 

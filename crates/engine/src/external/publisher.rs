@@ -8,7 +8,7 @@ use crate::degraded::{Condition, Part, registry_condition};
 use crate::limits::LARGE_FAMILY_SERIES;
 use crate::logging::Level;
 use crate::registry::attached::loosely_attached;
-use crate::registry::configure::configured_family_limit;
+use crate::registry::configure::{chosen_family_limit, configured_family_limit};
 use crate::registry::dynamic::size::FamilySize;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -139,7 +139,7 @@ impl Publisher {
         for CollectedFamily { name, series, .. } in families {
             if series.len() >= LARGE_FAMILY_SERIES
                 && let Some((true, limit)) = self.with_state(|registry, state| {
-                    (state.large_metrics.insert(name.clone()), configured_family_limit(registry))
+                    (state.large_metrics.insert(name.clone()), chosen_family_limit(registry))
                 })
             {
                 let mut labels = series.iter().map(|(labels, _)| &labels[..]);

@@ -86,6 +86,11 @@ impl Registry {
 /// Returns the configured [family limit](RegistrySettings::family_limit). The settings can still
 /// be changed after this call.
 pub fn configured_family_limit(registry: &Registry) -> usize {
+    chosen_family_limit(registry).unwrap_or(crate::limits::DEFAULT_FAMILY_LIMIT)
+}
+
+/// Like [`configured_family_limit`], but returns `None` instead of the default.
+pub fn chosen_family_limit(registry: &Registry) -> Option<usize> {
     registry.inner.with_tables(|tables| tables.settings.configured.family_limit)
 }
 

@@ -95,9 +95,9 @@ pub(crate) struct DynamicFamily {
     /// See [`DynamicFamily::expect_shared_series`]. Relaxed: a lookup has to find only the series
     /// whose creation happened before it.
     may_share_gauges: AtomicBool,
-    /// Replaces the limit of `config`, unless it is zero. Relaxed: it changes under
+    /// The maximum number of members, or `u32::MAX` if none was chosen. Relaxed: it changes under
     /// [`locks::setup`].
-    later_limit: AtomicU32,
+    limit: AtomicU32,
     /// The labels that overflow series keep, with one bit for each index.
     kept_labels: AtomicU32,
     /// Whether `overflow` is exported.
@@ -126,15 +126,13 @@ pub(crate) struct DynamicFamily {
     is_rejected: bool,
 }
 
-/// The label names and the limits of a family. If a metric is registered in several scopes, its
+/// The label names and the expiry of a family. If a metric is registered in several scopes, its
 /// families usually share one `Config`.
 #[derive(Debug, PartialEq)]
 struct Config {
     label_names: Box<[String]>,
     /// The encoding of each label in `label_names`, or empty if all labels are strings.
     encodings: &'static [Encoding],
-    /// The maximum number of members.
-    limit: usize,
     expire_after: Option<Duration>,
 }
 

@@ -33,7 +33,7 @@ pub struct RegistrySettings {
     precisions: Vec<(String, Precision)>,
     /// The exported bounds for each name pattern.
     pub(super) buckets: Vec<(String, Buckets)>,
-    pub(super) family_limit: usize,
+    pub(super) family_limit: Option<usize>,
 }
 
 impl Default for RegistrySettings {
@@ -50,7 +50,7 @@ impl RegistrySettings {
             precision: Precision::Two,
             precisions: Vec::new(),
             buckets: Vec::new(),
-            family_limit: DEFAULT_FAMILY_LIMIT,
+            family_limit: None,
         }
     }
 
@@ -89,7 +89,7 @@ impl RegistrySettings {
     /// Sets the series limit of families with run-time labels that do not specify their own. The
     /// maximum is [`MAX_FAMILY_LIMIT`].
     pub fn family_limit(mut self, series: usize) -> Self {
-        self.family_limit = series;
+        self.family_limit = Some(series);
         self
     }
 
@@ -120,7 +120,8 @@ pub fn check_settings(settings: &RegistrySettings) -> Result<(), Error> {
         check_pattern(pattern).map_err(error_in_setting("buckets_of"))?;
         check_buckets(*buckets, pattern)?;
     }
-    if !(1..=MAX_FAMILY_LIMIT).contains(family_limit) {
+    let family_limit = family_limit.unwrap_or(DEFAULT_FAMILY_LIMIT);
+    if !(1..=MAX_FAMILY_LIMIT).contains(&family_limit) {
         let reason = format!("{family_limit} is not between 1 and {MAX_FAMILY_LIMIT}");
         return Err(Error::InvalidSetting { setting: "family_limit", reason });
     }

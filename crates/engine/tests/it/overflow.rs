@@ -4,8 +4,8 @@ use tachometer::limits::{
     DEFAULT_FAMILY_LABEL_BYTES, DEFAULT_FAMILY_LIMIT, MAX_LABEL_VALUE_BYTES, MAX_OVERFLOW_SERIES,
 };
 use tachometer::{
-    Counter, Engine, FamilyOf, FloatCounter, IntGauge, MetricBuilder, Registry, Timing,
-    UpDownCounter,
+    Counter, Engine, FamilyOf, FloatCounter, IntGauge, MetricBuilder, Registry, RegistrySettings,
+    Timing, UpDownCounter,
 };
 use tachometer_engine::adapter::keep_in_overflow;
 use test_support::counting::allocations;
@@ -198,7 +198,7 @@ fn the_default_limit_warns_once_and_names_the_label_with_the_most_values() {
         let metric = |name| registry.metric(name, "Help.").keys(["kind", "user"]);
         let logins: FamilyOf<Counter, (u8, usize)> = metric("logins_total").family_of().unwrap();
         let chosen: FamilyOf<Counter, (u8, usize)> =
-            metric("chosen_total").limit(2_000).family_of().unwrap();
+            metric("chosen_total").limit(DEFAULT_FAMILY_LIMIT).family_of().unwrap();
         for user in 0..=DEFAULT_FAMILY_LIMIT {
             logins.at((user as u8, user)).inc();
             chosen.at((user as u8, user % 1_024)).inc();
@@ -227,6 +227,23 @@ fn the_default_limit_bounds_the_bytes_of_label_values() {
         let now = manual_engine(&registry).refresh();
         assert_eq!(now.counter_with("hits_total", &[("overflow", "true")]), Ok(5));
         assert_eq!(now.counter_with("hits_total", &[("url", "short")]), Ok(1));
+    });
+}
+
+#[test]
+fn a_chosen_limit_does_not_bound_the_bytes_even_if_it_equals_the_default() {
+    run_isolated(|| {
+        let (plain, configured) = (Registry::new(), Registry::new());
+        configured.configure(RegistrySettings::new().family_limit(DEFAULT_FAMILY_LIMIT)).unwrap();
+        let metric = |registry| Registry::metric(registry, "hits_total", "Hits.").keys(["url"]);
+        for metric in [metric(&plain).limit(DEFAULT_FAMILY_LIMIT), metric(&configured)] {
+            let hits: FamilyOf<Counter, String> = metric.family_of().unwrap();
+            for number in 0..DEFAULT_FAMILY_LABEL_BYTES / MAX_LABEL_VALUE_BYTES + 5 {
+                hits.at(&format!("{number:0MAX_LABEL_VALUE_BYTES$}")).inc();
+            }
+            hits.at("last").inc();
+            assert!(hits.remove("last"));
+        }
     });
 }
 

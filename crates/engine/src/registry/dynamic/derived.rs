@@ -3,7 +3,7 @@
 use super::format::{may_add_series, with_texts};
 use super::key::Packed;
 use super::{DynamicFamily, Format, Purpose};
-use crate::limits::{DEFAULT_FAMILY_LIMIT, LARGE_FAMILY_SERIES, MAX_LABEL_VALUE_BYTES};
+use crate::limits::{LARGE_FAMILY_SERIES, MAX_LABEL_VALUE_BYTES};
 use crate::options::Encoding;
 use crate::registry::series::Series;
 use crate::registry::series_labels::SeriesLabels;
@@ -76,8 +76,8 @@ impl DynamicFamily {
             sizes.push(texts.len());
         }
         let count = sizes.iter().copied().fold(1, usize::saturating_mul);
-        let is_large = self.config.limit == DEFAULT_FAMILY_LIMIT && count >= LARGE_FAMILY_SERIES;
-        if is_large || count > self.config.limit || self.config.expire_after.is_some() {
+        let is_large = self.chosen_limit().is_none() && count >= LARGE_FAMILY_SERIES;
+        if is_large || count > self.limit() || self.config.expire_after.is_some() {
             return;
         }
         for combination in 0..count {

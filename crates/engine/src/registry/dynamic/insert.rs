@@ -202,7 +202,7 @@ impl DynamicFamily {
             return None;
         }
         let has_room_for_key = members.has_room_for_key(self.limit());
-        let is_at_limit = members.size.is_full(self.limit()) || !has_room_for_key;
+        let is_at_limit = members.size.is_full(self.chosen_limit()) || !has_room_for_key;
         // The limit does not apply to a gauge that is exported anyway, which would keep an old value.
         // With digests, it can be a member already, under another key.
         let is_exempt = self.definition.kind == Kind::Gauge
@@ -288,7 +288,7 @@ impl DynamicFamily {
         let labels = states.iter().map(|entry| entry.guard.series().1);
         let mut labels =
             labels.flat_map(|it| it.scope.into_iter().chain([it.own])).map(|it| &it[..]);
-        size.warn_if_large(self.name(), self.limit(), &mut labels);
+        size.warn_if_large(self.name(), self.chosen_limit(), &mut labels);
         Some(guard)
     }
 }

@@ -26,6 +26,9 @@ use tachometer_model::durations::DurationScale;
 use tachometer_model::layout::Labels;
 use tachometer_model::summary::{self, SummarySettings};
 
+/// The highest limit that a family stores. A process has fewer slots.
+const HIGHEST_LIMIT: usize = u32::MAX as usize - 1;
+
 impl Options {
     /// Returns the definition of the metric `name`, with the defaults of `registry` applied.
     pub(crate) fn definition(
@@ -72,10 +75,9 @@ impl Options {
 
 impl Config {
     fn new(label_names: &[&str], options: Options) -> Config {
-        let Options { encodings, limit, expire_after, .. } = options;
-        let limit = limit.unwrap_or(DEFAULT_FAMILY_LIMIT);
+        let Options { encodings, expire_after, .. } = options;
         let label_names = label_names.iter().map(|name| name.to_string()).collect();
-        Config { label_names, encodings, limit, expire_after }
+        Config { label_names, encodings, expire_after }
     }
 }
 
@@ -109,7 +111,7 @@ impl DynamicFamily {
         labelled_view: &Registry,
         definition: &Definition,
         label_names: &[&str],
-        mut options: Options,
+        options: Options,
     ) -> Result<Arc<DynamicFamily>, Error> {
         definition.check()?;
         // Validate the label names and their number once for all members, including the family's
@@ -136,9 +138,11 @@ impl DynamicFamily {
 
         // Allocate the slots of the overflow series.
         let allocation = Allocation::new(&mut slots, definition, 1)?;
-        if options.limit.is_none() {
-            options.limit = Some(tables.settings.finalize(&definition.name).family_limit);
-        }
+        let limit = match options.limit {
+            None if options.follows_settings => tables.settings.configured.family_limit,
+            None => tables.settings.finalize(&definition.name).family_limit,
+            limit => limit,
+        };
         let overflow_labels = tables.interner.intern_pairs(&[("overflow", "true")]);
         let shared_definition = tables.define(definition, registry.gives_way);
         let Tables { families, scopes, interner, .. } = &mut *tables;
@@ -164,7 +168,8 @@ impl DynamicFamily {
         // that it can be unregistered only together with its family.
         overflow.registration().set(Flag::Pinned);
         scope.request_sweep();
-        let dynamic_family = Arc::new(DynamicFamily::new(scope, constant_labels, config, overflow));
+        let dynamic_family =
+            Arc::new(DynamicFamily::new(scope, constant_labels, config, limit, overflow));
         family.dynamic_families.insert(DynamicFamilyEntry::new(dynamic_family.clone()));
         family.add_origin(Some(&dynamic_family));
         contents.families.push(dynamic_family.clone());
@@ -195,16 +200,18 @@ impl DynamicFamily {
 
     /// Returns the maximum number of members.
     pub(super) fn limit(&self) -> usize {
-        match self.later_limit.load(Ordering::Relaxed) {
-            0 => self.config.limit,
-            limit => limit as usize,
-        }
+        self.chosen_limit().unwrap_or(DEFAULT_FAMILY_LIMIT)
+    }
+
+    /// Returns the limit that the family or the registry's settings have stated.
+    pub(super) fn chosen_limit(&self) -> Option<usize> {
+        let limit = self.limit.load(Ordering::Relaxed);
+        (limit != encode_limit(None)).then_some(limit as usize)
     }
 
     /// Replaces the limit. Existing members stay. The caller holds [`locks::setup`].
-    pub(in crate::registry) fn set_limit(&self, limit: usize) {
-        if limit != self.limit() {
-            self.later_limit.store(u32::try_from(limit).unwrap_or(u32::MAX), Ordering::Relaxed);
+    pub(in crate::registry) fn set_limit(&self, limit: Option<usize>) {
+        if self.limit.swap(encode_limit(limit), Ordering::Relaxed) != encode_limit(limit) {
             // Relaxed: the next insertion compares with the limit under the lock.
             self.is_full.store(false, Ordering::Relaxed);
         }
@@ -213,7 +220,7 @@ impl DynamicFamily {
     /// Logs a warning, once, if a later registration of the family requests a different limit or
     /// expiry.
     fn warn_if_options_differ(&self, requested: Options) {
-        let differs = requested.limit.is_some_and(|limit| limit != self.limit())
+        let differs = requested.limit.is_some_and(|limit| limit.min(HIGHEST_LIMIT) != self.limit())
             || requested.expire_after.is_some_and(|idle| Some(idle) != self.config.expire_after);
         // Relaxed: under the registry's lock.
         if differs && !self.has_warned.swap(true, Ordering::Relaxed) {
@@ -250,8 +257,13 @@ impl DynamicFamily {
         // rejected.
         let guard = registry.reject(definition, 1, error);
         let config = Arc::new(Config::new(label_names, options));
-        let mut dynamic_family =
-            DynamicFamily::new(registry.new_scope(), registry.scope.clone(), config, guard);
+        let mut dynamic_family = DynamicFamily::new(
+            registry.new_scope(),
+            registry.scope.clone(),
+            config,
+            options.limit,
+            guard,
+        );
         dynamic_family.is_rejected = true;
         Arc::new(dynamic_family)
     }
@@ -261,6 +273,7 @@ impl DynamicFamily {
         scope: Arc<Scope>,
         constant_labels: Labels,
         config: Arc<Config>,
+        limit: Option<usize>,
         overflow: SlotGuard,
     ) -> DynamicFamily {
         let definition = overflow.definition();
@@ -277,7 +290,7 @@ impl DynamicFamily {
             is_full: AtomicBool::new(false),
             lacks_slots: AtomicBool::new(false),
             may_share_gauges: AtomicBool::new(false),
-            later_limit: AtomicU32::new(0),
+            limit: AtomicU32::new(encode_limit(limit)),
             is_overflow_exported: AtomicBool::new(false),
             pending_removals: AtomicU64::new(NO_REMOVALS),
             is_export_pending: AtomicBool::new(false),
@@ -293,6 +306,10 @@ impl DynamicFamily {
             is_rejected: false,
         }
     }
+}
+
+fn encode_limit(limit: Option<usize>) -> u32 {
+    limit.map_or(u32::MAX, |limit| limit.min(HIGHEST_LIMIT) as u32)
 }
 
 /// Describes a family for an error message.

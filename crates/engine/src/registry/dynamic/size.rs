@@ -30,10 +30,10 @@ impl FamilySize {
         self.label_bytes -= bytes_of(labels);
     }
 
-    /// Whether there is no room for another series under `limit`.
-    pub fn is_full(&self, limit: usize) -> bool {
-        self.series >= limit
-            || limit == DEFAULT_FAMILY_LIMIT && self.label_bytes >= DEFAULT_FAMILY_LABEL_BYTES
+    /// Whether there is no room for another series under the chosen `limit`, or else the default.
+    pub fn is_full(&self, limit: Option<usize>) -> bool {
+        self.series >= limit.unwrap_or(DEFAULT_FAMILY_LIMIT)
+            || limit.is_none() && self.label_bytes >= DEFAULT_FAMILY_LABEL_BYTES
     }
 
     /// Logs once that the metric `name` is large, unless someone has chosen its `limit`. `series`
@@ -41,10 +41,10 @@ impl FamilySize {
     pub fn warn_if_large(
         &mut self,
         name: &str,
-        limit: usize,
+        limit: Option<usize>,
         series: &mut dyn Iterator<Item = &[(String, String)]>,
     ) {
-        if self.series < LARGE_FAMILY_SERIES || limit != DEFAULT_FAMILY_LIMIT || self.has_warned {
+        if self.series < LARGE_FAMILY_SERIES || limit.is_some() || self.has_warned {
             return;
         }
         self.has_warned = true;
@@ -53,8 +53,8 @@ impl FamilySize {
         let Some(values) = by_label.max_by_key(|values| values.len()) else { return };
         let message = format!(
             "{name:?} has {LARGE_FAMILY_SERIES} series, and its label {:?} has the most values ({}); \
-             it can grow to {limit} series; if that label has no bounds, remove it or let idle \
-             series expire, and otherwise set a `limit`",
+             it can grow to {DEFAULT_FAMILY_LIMIT} series; if that label has no bounds, remove it \
+             or let idle series expire, and otherwise set a `limit`",
             values[0].0,
             values.len()
         );
