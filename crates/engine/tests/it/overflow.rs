@@ -4,8 +4,8 @@ use tachometer::limits::{
     DEFAULT_FAMILY_LABEL_BYTES, DEFAULT_FAMILY_LIMIT, MAX_LABEL_VALUE_BYTES, MAX_OVERFLOW_SERIES,
 };
 use tachometer::{
-    Counter, Engine, FamilyOf, FloatCounter, IntGauge, MetricBuilder, Registry, RegistrySettings,
-    Timing, UpDownCounter,
+    Counter, Displayed, Engine, FamilyOf, FloatCounter, IntGauge, MetricBuilder, Registry,
+    RegistrySettings, Timing, UpDownCounter,
 };
 use tachometer_engine::adapter::keep_in_overflow;
 use test_support::counting::allocations;
@@ -483,4 +483,27 @@ fn a_change_that_was_refused_before_a_removal_cancels_no_later_one() {
     engine.refresh();
     (0..2).for_each(|_| open.at(1).inc());
     assert_eq!(lines(&engine), [""; 0]);
+}
+
+#[test]
+fn a_refused_guard_with_a_hashed_label_subtracts_from_its_series_whatever_creates_that() {
+    let registry = Registry::new();
+    let elsewhere = |id| registry.metric("open", "Help.").label("id", id).int_gauge().unwrap();
+    let family = registry.metric("open", "Help.").keys(["id"]).limit(1);
+    let family: FamilyOf<IntGauge, Displayed<str>> = family.family_of().unwrap();
+    elsewhere("early");
+    family.at("first").set(1);
+    let guards = ["scoped", "own", "waiting"].map(|id| family.at(id).track(2));
+
+    let (scoped, unrelated) = (elsewhere("scoped"), elsewhere("unrelated"));
+    scoped.set(10);
+    unrelated.set(10);
+    assert!(family.remove("first"));
+    // A series would lack the earlier guard.
+    let later = family.at("waiting").track(1);
+    assert!(!family.remove("waiting"));
+    family.at("own").set(10);
+
+    drop((guards, later));
+    assert_eq!([scoped.value(), unrelated.value(), family.at("own").value()], [8, 10, 8]);
 }

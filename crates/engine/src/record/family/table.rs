@@ -150,7 +150,7 @@ impl SeriesTable {
         let family = &*self.family;
         let mut guard = family.acquire_slowly(hash, values, format, Purpose::Reference);
         if family.refuses(Purpose::Reference) && family.is_overflow(&guard) {
-            let refused = RefusedGuard::new(&self.family, hash);
+            let refused = RefusedGuard::new(&self.family, hash, format);
             match family.find_after_refusal(hash, values, format, Purpose::Reference) {
                 Some(series) => guard = series,
                 None => return OwnedSeries::refused(refused),

@@ -1,7 +1,7 @@
 //! Adds members (series) to a family with dynamic labels.
 
 use super::format::{Format, with_texts};
-use super::key::Packed;
+use super::key::{Packed, hash_of_texts};
 use super::{DynamicFamily, Member, MemberList, MemberState, Position, hash_of};
 use crate::Kind;
 use crate::limits::MAX_LABEL_VALUE_BYTES;
@@ -198,7 +198,13 @@ impl DynamicFamily {
             return self.get_or_insert(values, texts, purpose, may_create);
         }
         let is_adopted = existing.is_some();
-        if !is_adopted && (!may_create || self.has_lost_changes(hash, purpose)) {
+        // If the texts are their own key, as those of an `Option<&str>` are, one hash is enough.
+        let text_hash = self.counts_guards_by_text().then(|| hash_of_texts(texts));
+        let text_hash = text_hash.filter(|text_hash| *text_hash != hash);
+        let has_lost_changes = |hash| self.has_lost_changes(hash, purpose);
+        if !is_adopted
+            && (!may_create || has_lost_changes(hash) || text_hash.is_some_and(has_lost_changes))
+        {
             return None;
         }
         let has_room_for_key = members.has_room_for_key(self.limit());
@@ -236,6 +242,9 @@ impl DynamicFamily {
         // Clear the flag, which may still be set from a time when the process had no free slots.
         self.is_full.store(false, Ordering::Relaxed);
         // Refused changes do not keep a handle or a guard from its series, which may be set later.
+        if !is_adopted && let Some(text_hash) = text_hash {
+            _ = self.pass_refusals_to(text_hash, &guard);
+        }
         let creation = if is_adopted { None } else { self.pass_refusals_to(hash, &guard) };
         if !is_adopted && self.may_share_gauges.load(Ordering::Relaxed) {
             tables.families[self.name()].pass_refusals_to(guard.registration(), Some(self));

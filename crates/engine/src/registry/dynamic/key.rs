@@ -189,6 +189,11 @@ pub(crate) fn hash_of(values: &[Packed<'_>]) -> u64 {
     hash
 }
 
+/// The hash that `texts` would have if all labels were strings.
+pub(super) fn hash_of_texts(texts: &[impl AsRef<str>]) -> u64 {
+    hash_of(&Vec::from_iter(texts.iter().map(|text| Packed::text(text.as_ref()))))
+}
+
 /// The key of `values`.
 pub(super) fn key_of(values: &[Packed<'_>]) -> Box<[Field]> {
     let mut key = Vec::with_capacity(values.len());

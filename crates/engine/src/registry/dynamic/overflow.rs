@@ -20,7 +20,7 @@
 use super::bloom_filter::BloomFilter;
 use super::format::{Format, may_add_series, with_texts};
 use super::insert::{Purpose, new_series};
-use super::key::{Field, Packed, is_key, key_of};
+use super::key::{Field, Packed, hash_of_texts, is_key, key_of};
 use super::{DynamicFamily, MemberList, MemberState, hash_of};
 use crate::Kind;
 use crate::limits::{DEFAULT_FAMILY_LIMIT, MAX_LABEL_VALUE_BYTES, MAX_LABELS, MAX_OVERFLOW_SERIES};
@@ -135,10 +135,20 @@ impl DynamicFamily {
             self.with_values_of(labels, |values| {
                 _ = self.pass_refusals_to(hash_of(values), series)
             });
-        } else if self.overflowed.get().is_some() && self.texts_of(labels).is_some() {
+        } else if self.overflowed.get().is_some()
+            && let Some(texts) = self.texts_of(labels)
+        {
             // The key cannot be computed from the labels, so it may be any that was refused.
             make_unknown(series.slot() as u32);
+            _ = self.pass_refusals_to(hash_of_texts(&texts), series);
         }
+    }
+
+    /// Whether refused guards are counted by the hash of their texts instead of that of their key,
+    /// which something else that creates their series could not compute. Each refusal of such a
+    /// family formats its labels anyway.
+    pub(super) fn counts_guards_by_text(&self) -> bool {
+        self.has_digests() && self.may_share_gauges.load(Ordering::Relaxed)
     }
 
     pub(super) fn refusals(&self) -> Option<&Refusals<Registration>> {

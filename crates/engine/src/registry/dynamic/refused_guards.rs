@@ -2,6 +2,8 @@
 //! [`tachometer_kernel::refusals`] has the protocol and its correctness argument.
 
 use super::DynamicFamily;
+use super::format::{Format, may_add_series, with_texts};
+use super::key::hash_of_texts;
 use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::Arc;
 use tachometer_kernel::refusals::Ticket;
@@ -21,7 +23,9 @@ impl RefUnwindSafe for RefusedGuard {}
 
 impl RefusedGuard {
     /// Records that a guard has found no series for the label values with `hash`.
-    pub(crate) fn new(family: &Arc<DynamicFamily>, hash: u64) -> RefusedGuard {
+    pub(crate) fn new(family: &Arc<DynamicFamily>, hash: u64, format: Format<'_>) -> RefusedGuard {
+        let format = format.filter(|_| family.counts_guards_by_text() && may_add_series());
+        let hash = format.map_or(hash, |format| with_texts(format, hash_of_texts));
         let ticket = family.refusals().map(|it| it.guards.count(hash)).unwrap_or_default();
         RefusedGuard { family: family.clone(), hash, ticket }
     }
