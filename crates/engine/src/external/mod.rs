@@ -17,7 +17,9 @@ mod table;
 mod update;
 mod value;
 
-pub use crate::registry::external::{Cause, Refusal, needs_scrape_times, request_scrape_times};
+pub use crate::registry::external::{
+    Cause, Refusal, needs_scrape_times, request_scrape_times, shared_bounds,
+};
 pub use crate::registry::slowest::add_slow_operations;
 pub use collected::{Collected, CollectedFamily, CollectedValue};
 pub use collector::{Collection, add_publishing_collector};

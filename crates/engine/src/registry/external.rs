@@ -277,7 +277,7 @@ fn can_reshape(from: &Definition, to: &Definition) -> bool {
 }
 
 /// Returns those of `bounds` that are also in `others`. Both lists are ascending.
-fn shared_bounds(bounds: &[f64], others: &[f64]) -> Vec<f64> {
+pub fn shared_bounds(bounds: &[f64], others: &[f64]) -> Vec<f64> {
     let is_shared =
         |bound: &f64| others.get(others.partition_point(|it| it < bound)) == Some(bound);
     bounds.iter().copied().filter(is_shared).collect()
