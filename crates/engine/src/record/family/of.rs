@@ -87,7 +87,8 @@ use std::time::Duration;
 ///
 /// The hash of a label such as a `Displayed` cannot be computed from its text. Once a family with
 /// such a label has been full, every gauge with the same label names that is created elsewhere
-/// therefore starts as NaN, and guards whose amounts were dropped do not subtract from it.
+/// therefore starts as NaN. A guard whose amount was dropped subtracts from it only if the metric
+/// was already registered elsewhere when the guard was created.
 ///
 /// # Removing series
 ///
