@@ -5,7 +5,7 @@ use super::{
     ClassicHistogram, NativeHistogram, Sample, SampleFamily, SampleKind, SampleValue, Samples,
 };
 use tachometer_engine::columns::HistogramExt as _;
-use tachometer_engine::external::{ExternalValue, LabelPairs, SeriesKey, Update};
+use tachometer_engine::external::{ExternalValue, LabelPairs, SeriesKey, Update, shared_bounds};
 use tachometer_engine::limits::MAX_HELP_BYTES;
 use tachometer_engine::{Buckets, Definition, Kind, Precision, Unit};
 use tachometer_support::input::text::truncate;
@@ -36,7 +36,7 @@ pub(super) fn set_family(
 ) {
     let name = || escape_metric_name(&family.name);
     let must_join = family.kind == SampleKind::Histogram && update.has_histogram(&name());
-    let bounds = if must_join { shared_bounds(family) } else { None };
+    let bounds = if must_join { bounds_of_all(family) } else { None };
     let histogram = bounds.and_then(|bounds| update.histogram_to_join(&name(), &bounds));
     let info = if family.name.ends_with("_info") { update.definition_of(&name()) } else { None };
     let counts = counts_of_summary(samples, family);
@@ -108,7 +108,7 @@ fn buckets_of(value: &SampleValue) -> Option<BucketsAndTotals<'_>> {
 
 /// Returns the finite bounds at which all series of `family` that have [buckets](buckets_of) have
 /// a count, in ascending order. Returns `None` if there is no such series.
-fn shared_bounds(family: &SampleFamily) -> Option<Vec<f64>> {
+fn bounds_of_all(family: &SampleFamily) -> Option<Vec<f64>> {
     let sorted_bounds = |(buckets, _, _): BucketsAndTotals<'_>| {
         let mut bounds = Vec::from_iter(buckets.iter().map(|it| it.0).filter(|it| it.is_finite()));
         bounds.sort_by(f64::total_cmp);
@@ -116,10 +116,7 @@ fn shared_bounds(family: &SampleFamily) -> Option<Vec<f64>> {
         bounds
     };
     let lists = family.series.iter().filter_map(|sample| buckets_of(&sample.value));
-    lists.map(sorted_bounds).reduce(|mut shared, bounds| {
-        shared.retain(|bound| bounds.binary_search_by(|it| it.total_cmp(bound)).is_ok());
-        shared
-    })
+    lists.map(sorted_bounds).reduce(|shared, bounds| shared_bounds(&shared, &bounds))
 }
 
 /// Calls `visit` with each engine series that `sample` yields.
