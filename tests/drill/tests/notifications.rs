@@ -20,6 +20,8 @@ const SPEED: u32 = 20;
 const TIME_TO_PAGE: usize = 10;
 /// The seconds from the first page of a group to its first message.
 const GROUP_WAIT: usize = 5;
+/// The seconds between the messages of a group of pages.
+const GROUP_INTERVAL: usize = 60;
 /// With a silenced node, the last state of a recording lasts for this many more seconds.
 const TIME_TO_PAGE_BESIDE_SILENCE: usize = 120;
 
@@ -126,16 +128,18 @@ impl Alertmanager {
     }
 
     /// Sends the changes of each second, and then calls `on_second`. The alerts that remain are resolved at the end.
+    /// Returns the most seconds of the recording by which a change was late.
     fn play(
         &self,
         namespace: &str,
         firing: &[BTreeSet<Labels>],
         mut on_second: impl FnMut(&BTreeSet<Labels>),
-    ) {
+    ) -> usize {
         let (start, none) = (Instant::now(), BTreeSet::new());
-        let mut before = &none;
+        let (mut before, mut delay) = (&none, 0);
         for (second, now) in (0..).zip(firing.iter().chain([&none])) {
             thread::sleep((Duration::from_secs(second) / SPEED).saturating_sub(start.elapsed()));
+            let mut changes = Vec::new();
             for labels in now.difference(before).chain(before.difference(now)) {
                 let mut alert = json!({"labels": labels});
                 alert["labels"]["namespace"] = namespace.into();
@@ -143,22 +147,27 @@ impl Alertmanager {
                     let time = humantime::format_rfc3339_millis(SystemTime::now());
                     alert["endsAt"] = time.to_string().into();
                 }
-                self.post(&alert);
+                changes.push(alert);
+            }
+            if !changes.is_empty() {
+                self.send("/api/v2/alerts", &changes.into());
+                delay = delay.max((start.elapsed() * SPEED).as_secs().saturating_sub(second));
             }
             before = now;
             on_second(now);
         }
+        delay as usize
     }
 
-    /// Plays a recording, and waits for a page whenever one is due.
-    fn play_expecting_pages(&self, namespace: &str, firing: &[BTreeSet<Labels>]) {
+    /// Plays a recording, and waits for a page whenever one is due. Returns the delay of [`Self::play`].
+    fn play_expecting_pages(&self, namespace: &str, firing: &[BTreeSet<Labels>]) -> usize {
         let mut critical_seconds = 0;
         self.play(namespace, firing, |alerts| {
             critical_seconds = if alerts.iter().any(is_page) { critical_seconds + 1 } else { 0 };
             if critical_seconds == TIME_TO_PAGE {
                 wait_until(&format!("a page for {namespace}"), || self.inbox(namespace).pages > 0);
             }
-        });
+        })
     }
 }
 
@@ -234,18 +243,23 @@ fn each_recording_is_at_most_one_page_and_few_messages() {
     let runs = replay_recordings();
     // They run at once, so each must page during the outages of the others.
     let alertmanager = Alertmanager::start();
-    thread::scope(|scope| {
+    let delays: Vec<_> = thread::scope(|scope| {
+        let mut players = Vec::new();
         for (name, firing) in &runs {
-            scope.spawn(|| alertmanager.play_expecting_pages(name, firing));
+            players.push(scope.spawn(|| alertmanager.play_expecting_pages(name, firing)));
         }
+        players.into_iter().map(|player| player.join().unwrap()).collect()
     });
-    for (name, firing) in &runs {
+    for ((name, firing), delay) in runs.iter().zip(delays) {
         let inbox = wait(|| {
             let inbox = alertmanager.inbox(name);
             if inbox.open_groups.is_empty() { Ok(inbox) } else { Err(format!("{name}: {inbox:?}")) }
         });
-        println!("{name}: {inbox:?}");
-        let updates = usize::from(has_later_page(firing));
+        println!("{name}: {inbox:?}, up to {delay} s late");
+        // Alertmanager's timers do not wait for a replay that has fallen behind. It then sees a longer
+        // fault, which can cost a message for each interval.
+        let late_intervals = delay.saturating_sub(GROUP_WAIT).div_ceil(GROUP_INTERVAL);
+        let updates = usize::from(has_later_page(firing)) + late_intervals;
         assert!(inbox.pages <= 1 && inbox.messages <= 4 + updates, "{name}: {inbox:?}");
     }
     assert_eq!(alertmanager.inbox("kill-majority-41").pages, 1);
