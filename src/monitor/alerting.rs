@@ -101,6 +101,9 @@ impl Alerting {
         for observer in observers {
             builder = builder.observer(observer);
         }
+        if let (Input::History(_), Some(path)) = (&input, config.rule_state_file()) {
+            builder = builder.state_file(path);
+        }
 
         let (manager, history) = match input {
             Input::History(history) => (builder.start(engine, &history), Some(history)),

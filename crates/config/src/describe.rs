@@ -32,7 +32,7 @@ impl Config {
             lines.push(self.history.summary());
         }
         lines.push(self.listener.summary());
-        lines.extend(self.rules.summary());
+        lines.extend(self.rules.summary(self.rule_state_file()));
         lines.extend(self.alerts_line());
         if self.has_rules() {
             let fate = if self.rules.keep_built_in || self.rules.files.is_empty() {

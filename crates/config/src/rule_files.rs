@@ -102,7 +102,9 @@ impl Config {
     pub fn rule_manager(&self) -> Result<Option<RuleManagerBuilder>, Error> {
         let mut files = self.rules.load()?;
         files.extend(self.threshold_rules()?);
-        Ok(self.has_rules().then(|| self.rules.builder().files(files)))
+        let mut builder = self.rules.builder().files(files);
+        set_if_some!(builder: state_file(self.rule_state_file()));
+        Ok(self.has_rules().then_some(builder))
     }
 
     /// Returns the rules generated from `[alerts]`, adapted to the engine's interval.

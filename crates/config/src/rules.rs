@@ -11,6 +11,7 @@ use std::time::Duration;
 use tachometer_alerting::{check_expected_latency, check_label_role};
 use tachometer_engine::Kind;
 use tachometer_engine::naming::checked_labels;
+use tachometer_support::defaults::DEFAULT_RULE_STATE_FILE;
 
 settings! {
     /// The `[rules]` section: rules that the process evaluates itself. See `RuleManager` (features
@@ -21,8 +22,8 @@ settings! {
         pub files: Vec<PathBuf> => input_file(),
         /// The evaluation interval for groups that do not set their own.
         pub interval: Span = Span(Duration::from_secs(1)),
-        /// The file in which alerts and silences are persisted across restarts. If unset, they are
-        /// not persisted.
+        /// The file in which alerts and silences are persisted across restarts. If unset, it is
+        /// `tachometer-rules.json` in `history.directory`. Without either, they are not persisted.
         pub state_file: Option<PathBuf>,
         /// The external URL of this process, used for `$externalURL` in templates and for links in
         /// notifications. If it is empty, the listener's address is used.
@@ -50,6 +51,13 @@ impl Config {
     #[doc(hidden)]
     pub fn has_rules(&self) -> bool {
         !self.rules.files.is_empty() || self.alerts.thresholds().next().is_some()
+    }
+
+    /// Returns the state file of rules that read the configured history.
+    #[doc(hidden)]
+    pub fn rule_state_file(&self) -> Option<PathBuf> {
+        let directory = self.history.directory.as_ref().filter(|_| self.history.enabled);
+        self.rules.state_file.clone().or_else(|| Some(directory?.join(DEFAULT_RULE_STATE_FILE)))
     }
 }
 
@@ -88,13 +96,13 @@ impl RulesConfig {
         self.non_default_keys().iter().any(|key| keys.contains(key))
     }
 
-    pub(super) fn summary(&self) -> Option<String> {
+    pub(super) fn summary(&self, state_file: Option<PathBuf>) -> Option<String> {
         if self.files.is_empty() {
             return None;
         }
         let files: Vec<_> = self.files.iter().map(|file| file.display().to_string()).collect();
         let mut line = format!("rules: {}, every {}", files.join(", "), self.interval);
-        if let Some(file) = &self.state_file {
+        if let Some(file) = state_file {
             line += &format!("; alert state is saved in {}", file.display());
         }
         Some(line)

@@ -10,6 +10,8 @@ use std::time::Duration;
 pub const DEFAULT_HISTORY_BYTES: usize = 256 << 20;
 /// The default disk space limit of a history.
 pub const DEFAULT_HISTORY_DISK_BYTES: u64 = 1 << 30;
+/// The name of the rules' state file in a history's directory, if no other file is configured.
+pub const DEFAULT_RULE_STATE_FILE: &str = "tachometer-rules.json";
 /// The default history tiers, as pairs of step and span.
 pub const DEFAULT_HISTORY_TIERS: [(Duration, Duration); 2] = [
     (Duration::from_secs(1), Duration::from_secs(15 * 60)),

@@ -14,6 +14,7 @@ use tachometer::declare::{Alert, Bound};
 use tachometer::limits::RULE_OUTAGE_TOLERANCE;
 use tachometer::notify::Callback;
 use tachometer::rules::AlertState::{Firing, Inactive, Resolved};
+use tachometer::rules::RuleFile;
 use tachometer::{Gauge, ManualClock, Monitor, MonitorBuilder, Registry};
 use test_support::http::tools;
 use test_support::push::fake::{FakeServer, send_text};
@@ -73,6 +74,34 @@ fn incidents_by(hook: &FakeServer, label_names: &[&str]) -> BTreeMap<String, Vec
         assert!(has_news, "a message is repeated: {body}");
     }
     statuses
+}
+
+#[test]
+fn a_history_directory_keeps_incidents_through_a_restart() {
+    let (hook, clock) = (FakeServer::always_ok("127.0.0.1:0"), new_clock());
+    let directory = tools::folder("monitor-identity-default-history");
+    let settings = format!(
+        "push.flush_within = '2m'\nhistory.directory = {directory:?}\n\
+         notify.hook = {{ type = 'webhook', urls = ['{}'] }}",
+        hook.url()
+    );
+    let config = config_file("identity-default-state", &settings);
+    let rules = "groups: [{name: g, rules: [{alert: Load, expr: load > 1}]}]";
+    for (run, level) in [(1, 2.0), (2, 2.0), (3, 0.0)] {
+        let builder = builder(&config, &clock, run).rules(RuleFile::parse("a.yml", rules).unwrap());
+        let monitor = builder.start_without_listener().unwrap();
+        monitor.engine().registry().gauge("load", "A.").unwrap().set(level);
+        advance(&monitor, &clock, 5);
+        assert!(monitor.stop());
+        drop(monitor);
+        // The state does not make the directory unusable once the history's own files are deleted.
+        for entry in fs::read_dir(&directory).unwrap().map(Result::unwrap) {
+            if run == 2 && entry.file_name().to_str().unwrap().contains("history") {
+                fs::remove_file(entry.path()).unwrap();
+            }
+        }
+    }
+    assert_eq!(incidents(&hook)["Load"], ["firing", "resolved"]);
 }
 
 /// The name, severity and input of each alert, and the level of the input from which it holds.

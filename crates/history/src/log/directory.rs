@@ -12,6 +12,7 @@ use tachometer_engine::Error;
 use tachometer_records::{
     LockedFile, create_private_directory, is_transient, lock_owner, open_or_create,
 };
+use tachometer_support::defaults::DEFAULT_RULE_STATE_FILE;
 use tachometer_support::uninherited::Uninherited;
 
 /// The lock file. It marks the directory as containing a history, and is locked while a process
@@ -79,8 +80,12 @@ impl Directory {
 
         let names = file_names(path)?;
         // A copied directory may lack the lock file, so a segment also counts as a history's file.
-        let is_history_file =
-            |name: &String| name == LOCK_FILE_NAME || format::number_of(name).is_some();
+        // So do the rules' state and its lock, which may be all that is left.
+        let is_history_file = |name: &String| {
+            name == LOCK_FILE_NAME
+                || name.starts_with(DEFAULT_RULE_STATE_FILE)
+                || format::number_of(name).is_some()
+        };
         if !names.is_empty() && !names.iter().any(is_history_file) {
             let reason =
                 "the directory contains other files and no history; choose an empty directory";
