@@ -4,6 +4,7 @@
 //! snapshot as a [`Subscriber`], and does slow work on a
 //! [`Worker`](tachometer_support::worker::Worker), or on a detached thread from [`spawn_thread`].
 
+pub use crate::aggregate::followers::{Follower, follow_later_engines};
 pub use crate::aggregate::handle::{EngineExt, EngineHandle};
 pub use crate::aggregate::heartbeat::{EngineStatus, LATE_INTERVALS};
 pub use crate::aggregate::periodic::is_periodic_snapshot;

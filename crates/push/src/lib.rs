@@ -377,6 +377,7 @@ impl PusherBuilder {
         let shared_tracker = new_tracker(Filter::new());
         let start = StartContext {
             engine: &self.engine,
+            registry: &self.registry,
             labels: &labels,
             ledger: &Ledger::of(&self.registry),
             pusher: ledger::new_pusher_id(),

@@ -4,7 +4,6 @@
 //! also has a [`Sender`], a separate thread that sends the first payload in the spool. The pusher's
 //! thread therefore never waits for the network.
 
-use super::gap::Gap;
 use super::sender::{Attempt, Sender, SpoolHead};
 use super::status::{Flush, TargetStatus};
 use super::target_state::{DueSnapshot, TargetState};
@@ -12,7 +11,7 @@ use std::sync::Arc;
 use std::sync::mpsc::{self, Receiver};
 use std::time::{Duration, Instant};
 use tachometer_engine::Snapshot;
-use tachometer_engine::columns::{RemovedSeries, SnapshotPreparer, SumTracker};
+use tachometer_engine::columns::{RemovedSeries, SnapshotExt as _, SnapshotPreparer, SumTracker};
 use tachometer_engine::resources::{CpuGuard, Work};
 use tachometer_engine::runtime::EngineHandle;
 use tachometer_net::client::Deadline;
@@ -193,21 +192,32 @@ impl Scheduler {
     /// Ends the standby of the target at `index`, unless it must wait for another pusher.
     fn resume_target(&mut self, index: usize, is_push_due: bool) {
         let Some(position) = self.targets[index].claim_destination(is_push_due) else { return };
-        let removed_until = position.gap.clone().end(&self.engine);
+        // Only a snapshot of this engine shows which series have ended with an earlier one.
+        if self.engine.latest().generation() == 0 {
+            self.engine.refresh();
+        }
+        let mut removed_until = position.gap.end(&self.engine);
         // The earlier pusher may have sent a snapshot that this one has not seen yet.
-        self.shared.record_snapshot(self.engine.latest());
+        let latest = self.engine.latest();
+        self.shared.record_snapshot(latest.clone());
+        let with_missed = |latest: &Arc<Snapshot>, missed: &RemovedSeries| {
+            let is_final = false;
+            SnapshotPreparer::default().prepare(latest, missed, is_final).0
+        };
+        let current = with_missed(&latest, &removed_until(&latest));
         let engine = self.engine.clone();
         self.update_target(index, |target, _, shared| {
-            let new_tracker = target.resume(position, &engine);
+            let new_tracker = target.resume(position, &engine, &current);
             let LatestSnapshot { latest, removals, .. } = &mut *shared.latest_snapshot.lock();
             // The position has the removed series that the earlier pusher has not sent.
             removals[index].series = RemovedSeries::default();
             let missed = removed_until(latest);
             if let Some(tracker) = new_tracker {
-                // The tracker sees the missed series end with the next snapshot, and then filters
-                // and sums them like any others.
-                let is_final = false;
-                tracker.advance(SnapshotPreparer::default().prepare(latest, &missed, is_final).0);
+                // The tracker sees the missed series end, and filters and sums them like any others.
+                let before = with_missed(latest, &missed).before_first_generation();
+                tracker.pass_through(Arc::new(before));
+                tracker.collect_removed(latest, &mut removals[index].series, usize::MAX);
+                tracker.advance(latest.clone());
                 removals[index].tracker = tracker;
             } else if removals[index].tracker.is_idle() {
                 target.add_missed(missed);
@@ -341,7 +351,7 @@ impl Scheduler {
         let last_loss = self.last_loss();
         let close = |(index, target): (usize, TargetState)| {
             let (latest, removed) = self.shared.take_push_input(index);
-            target.close(removed, || Gap::begin(&self.engine, latest.snapshot))
+            target.close(removed, latest.snapshot)
         };
         let targets: Vec<TargetStatus> = self.targets.into_iter().enumerate().map(close).collect();
         *self.shared.status.lock() = targets.clone();

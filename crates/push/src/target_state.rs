@@ -7,7 +7,6 @@
 mod handover;
 mod responses;
 
-use super::gap::Gap;
 use super::gzip;
 use super::ledger::Ledger;
 use super::metrics::{self, DropReason, FailureReason, Reporter, TargetMetrics};
@@ -23,12 +22,12 @@ use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Instant;
-use tachometer_engine::Snapshot;
 use tachometer_engine::columns::{
     Cursor, LabelSums, RemovedSeries, SnapshotPreparer, SumState, SumTracker, Tracked,
 };
 use tachometer_engine::naming::Labels;
 use tachometer_engine::runtime::EngineHandle;
+use tachometer_engine::{Registry, Snapshot};
 use tachometer_net::delivery::{MAX_FLUSH_REFUSALS, Patience, Reason, Status};
 
 const PROTOCOL_PANICKED: &str = "its protocol panicked";
@@ -100,6 +99,7 @@ pub(super) struct DueSnapshot {
 #[derive(Clone, Copy)]
 pub(super) struct StartContext<'a> {
     pub(super) engine: &'a EngineHandle,
+    pub(super) registry: &'a Registry,
     /// The labels that the engine adds to every series.
     pub(super) labels: &'a Labels,
     pub(super) ledger: &'a Arc<Ledger>,
@@ -437,18 +437,14 @@ impl TargetState {
     }
 
     /// Closes the spool. The returned status counts the payloads that were not delivered before the
-    /// pusher stopped. `removed` has the series that were removed after the final snapshot, and `gap`
-    /// follows the snapshots from then on.
-    pub(super) fn close(
-        mut self,
-        removed: RemovedSeries,
-        gap: impl FnOnce() -> Arc<Gap>,
-    ) -> TargetStatus {
+    /// pusher stopped. `removed` has the series that were removed after the final snapshot, up to
+    /// the snapshot `latest`.
+    pub(super) fn close(mut self, removed: RemovedSeries, latest: Arc<Snapshot>) -> TargetStatus {
         let waiting = self.spool.len() + usize::from(self.deferred_snapshot.is_some());
         let waiting_bytes = self.spool.bytes();
         self.spool.is_sending = false;
         let unsent = self.spool.close();
-        self.hand_over(&unsent, removed, gap);
+        self.hand_over(&unsent, removed, latest);
         for entry in unsent {
             self.handle_lost_payload(entry.part, DropReason::Shutdown);
         }

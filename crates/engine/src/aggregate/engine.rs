@@ -2,6 +2,8 @@
 
 use super::callbacks::is_helper_of;
 use super::core::Core;
+use super::followers::subscribe_followers;
+use super::handle::EngineHandle;
 use super::self_metrics::SelfMetrics;
 use super::sleeper::WakeState;
 use crate::limits::{DEFAULT_CUT_TIMEOUT, DEFAULT_INTERVAL, MIN_INTERVAL};
@@ -277,6 +279,7 @@ impl EngineBuilder {
         core.registry.inner.run_start_callbacks();
 
         let core = Arc::new(core);
+        subscribe_followers(&core.registry, &EngineHandle::new(&core));
         let thread_core = core.clone();
         let thread = if is_manual || !HAS_THREADS {
             Worker::without_thread()

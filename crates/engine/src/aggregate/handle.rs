@@ -61,7 +61,12 @@ pub trait EngineExt {
 
 impl EngineExt for Engine {
     fn handle(&self) -> EngineHandle {
-        let core = &self.core;
+        EngineHandle::new(&self.core)
+    }
+}
+
+impl EngineHandle {
+    pub(super) fn new(core: &Arc<Core>) -> EngineHandle {
         EngineHandle {
             core: Arc::downgrade(core),
             publisher: core.publisher.clone(),
@@ -72,9 +77,12 @@ impl EngineExt for Engine {
             fork_generation: core.fork_generation,
         }
     }
-}
 
-impl EngineHandle {
+    /// Returns `true` if both handles refer to the same engine.
+    pub fn is_same_as(&self, other: &EngineHandle) -> bool {
+        Arc::ptr_eq(&self.publisher, &other.publisher)
+    }
+
     /// Returns this handle, or `None` if the engine has been dropped.
     pub fn if_alive(&self) -> Option<&EngineHandle> {
         (self.core.strong_count() > 0).then_some(self)

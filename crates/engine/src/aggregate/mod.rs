@@ -8,6 +8,7 @@ mod callbacks;
 pub(crate) mod core;
 pub(crate) mod engine;
 mod exit;
+pub(crate) mod followers;
 pub(crate) mod handle;
 pub(crate) mod heartbeat;
 mod histograms;

@@ -6,6 +6,7 @@ use super::contents::{AttachedValue, LOOSE_KEY};
 use super::owners::{Item, Owner};
 use std::any::{Any, TypeId};
 use std::sync::Arc;
+use tachometer_model::layout::Labels;
 
 impl Registry {
     /// Returns a view of the same registry without this view's labels.
@@ -17,6 +18,15 @@ impl Registry {
 /// Returns the one value of type `T` that all scopes of `registry` share. See [`attached`].
 pub fn attached_to_root<T: Any + Default + Send + Sync>(registry: &Registry) -> Arc<T> {
     attached(&registry.without_scope(), "", T::default)
+}
+
+/// Returns the value that [`attached_to_root`] has stored, if any.
+pub(crate) fn find_in_root<T: Any + Send + Sync>(registry: &Registry) -> Option<Arc<T>> {
+    let value = registry.inner.with_tables(|tables| {
+        let attached = &tables.scopes.get_mut(&Labels::default())?.attached;
+        Some(attached.iter().find(|other| other.key.0 == TypeId::of::<T>())?.value.clone())
+    });
+    value?.downcast().ok()
 }
 
 /// Returns the value of type `T` that is stored under `key` in this scope of the registry. If there

@@ -237,17 +237,26 @@ impl SumTracker {
     pub fn advance(&self, snapshot: Arc<Snapshot>) -> SumState {
         let mut state = self.state.lock();
         if snapshot.generation() > state.latest.generation() {
-            let previous = std::mem::replace(&mut state.latest, snapshot.clone());
-            self.rules.follow_declaration(&previous.columns().layout);
-            if !self.is_idle() && previous.columns().layout.id != snapshot.columns().layout.id {
-                self.add_final_values(&mut state, previous.columns());
-                widen_ended(&mut state);
-                self.add_baselines(&mut state, &previous.columns().layout);
-                self.enforce_limit(&mut state);
-            }
-            self.unmatched.lock().update(&snapshot);
+            self.move_to(&mut state, snapshot);
         }
         state.clone()
+    }
+
+    /// Advances to `snapshot` whatever its generation, because it was made up and not published.
+    pub fn pass_through(&self, snapshot: Arc<Snapshot>) {
+        self.move_to(&mut self.state.lock(), snapshot);
+    }
+
+    fn move_to(&self, state: &mut SumState, snapshot: Arc<Snapshot>) {
+        let previous = std::mem::replace(&mut state.latest, snapshot.clone());
+        self.rules.follow_declaration(&previous.columns().layout);
+        if !self.is_idle() && previous.columns().layout.id != snapshot.columns().layout.id {
+            self.add_final_values(state, previous.columns());
+            widen_ended(state);
+            self.add_baselines(state, &previous.columns().layout);
+            self.enforce_limit(state);
+        }
+        self.unmatched.lock().update(&snapshot);
     }
 
     /// Adds the final values of the series that are in `previous`, but not in the latest snapshot,

@@ -16,11 +16,13 @@ use crate::metrics::{DropReason, FailureReason};
 use crate::protocol::{Part, Payload};
 use crate::spool::Entry;
 use crate::validated::ValidatedTarget;
+use std::collections::HashMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use tachometer_engine::Snapshot;
 use tachometer_engine::columns::{
-    Filter, LabelSums, RemovedSeries, SnapshotExt as _, SumOver, SumTracker,
+    Filter, LabelSums, Layout, RemovedSeries, SeriesLayout, SnapshotExt as _, SumOver, SumTracker,
+    is_cumulative,
 };
 use tachometer_engine::diagnostics::{self, Level, log_message};
 use tachometer_engine::runtime::EngineHandle;
@@ -32,6 +34,7 @@ pub(super) const INHERITED_GENERATION: u64 = 0;
 pub(super) struct Handover {
     account: Account,
     filter: Filter,
+    gap: Arc<Gap>,
     /// The last push that is known not to be lost.
     delivered: Option<Push>,
     /// The push after that one, until the next is prepared.
@@ -53,6 +56,7 @@ impl Handover {
         target.protocol.waits().then(|| Handover {
             account: Account::new(start.ledger.clone(), start.pusher, target),
             filter: target.filter(start.labels).unwrap_or_default(),
+            gap: Gap::new(start.registry, start.engine),
             delivered: None,
             pending: None,
             lost_payload_count: 0,
@@ -99,15 +103,17 @@ impl TargetState {
     }
 
     /// Continues from the position of an earlier pusher. Returns the tracker that replaces the
-    /// target's, if any. It starts at that position, and the caller must advance it.
+    /// target's, if any. It starts at that position, and the caller must advance it. `current` has
+    /// the series that exist, and those that have ended since that position.
     pub(crate) fn resume(
         &mut self,
         position: Position,
         engine: &EngineHandle,
+        current: &Snapshot,
     ) -> Option<Arc<SumTracker>> {
         let Position { last_push, unsent, removed, .. } = position;
         self.max_removed = self.max_removed.max(removed.required_limit());
-        let tracker = last_push.and_then(|push| self.replay(push, engine));
+        let tracker = last_push.and_then(|push| self.replay(push, engine, current));
         self.queue_inherited(unsent);
         self.removed_series = removed;
         tracker
@@ -175,16 +181,22 @@ impl TargetState {
     }
 
     /// Puts the sums and the protocol in the state that they would have after delivering `push`.
-    fn replay(&mut self, push: Push, engine: &EngineHandle) -> Option<Arc<SumTracker>> {
+    fn replay(
+        &mut self,
+        push: Push,
+        engine: &EngineHandle,
+        current: &Snapshot,
+    ) -> Option<Arc<SumTracker>> {
         let handover = self.handover.as_mut()?;
         // The snapshot may be from an earlier engine, whose generations were higher.
         let mut snapshot = Arc::new(push.snapshot.before_first_generation());
         let (filter, part) = (handover.filter.clone(), diagnostics::Part::Push);
-        let tracker = SumTracker::new(engine, snapshot.clone(), &SumOver::new(), filter, part);
+        let parts = Arc::new(with_labels_of(current, push.snapshot.before_first_generation()));
+        let tracker = SumTracker::new(engine, parts.clone(), &SumOver::new(), filter, part);
         let tracker = (!tracker.is_idle()).then_some(tracker);
         if let Some(tracker) = &tracker {
             self.sums = LabelSums::with_tracker(tracker.clone());
-            snapshot = self.sums.combine_state(&tracker.advance(snapshot));
+            snapshot = self.sums.combine_state(&tracker.advance(parts));
         }
         let is_final = false;
         let (snapshot, _) = self.preparer.prepare(&snapshot, &push.displacing, is_final);
@@ -238,12 +250,12 @@ impl TargetState {
     }
 
     /// Leaves the target's position in the ledger. `unsent` has the payloads that are only in
-    /// memory, and `removed` the series that were removed after the final snapshot.
+    /// memory, and `removed` the series that were removed after the final snapshot, up to `latest`.
     pub(super) fn hand_over(
         &mut self,
         unsent: &[Entry],
         removed: RemovedSeries,
-        gap: impl FnOnce() -> Arc<Gap>,
+        latest: Arc<Snapshot>,
     ) {
         let Some(mut handover) = self.handover.take().filter(|it| it.account.has_claim()) else {
             return;
@@ -258,11 +270,37 @@ impl TargetState {
         }
         self.removed_series.join(removed, self.max_removed);
         let removed = std::mem::take(&mut self.removed_series);
+        handover.gap.begin(latest);
         handover.account.close(Position {
             last_push: handover.delivered,
             unsent,
             removed,
-            gap: gap(),
+            gap: handover.gap,
         });
     }
+}
+
+/// Gives the counters and histograms of `earlier` the labels that they have in `current`, whose
+/// engine may add other labels. A sum is known by its labels, so it would otherwise count from zero.
+fn with_labels_of(current: &Snapshot, mut earlier: Snapshot) -> Snapshot {
+    let Layout { families, scalars, histograms, .. } = &*earlier.columns().layout;
+    let (mut families, scalars, histograms) = (families.clone(), *scalars, *histograms);
+    for family in families.iter_mut().filter(|family| is_cumulative(family.definition.kind)) {
+        let Some(later) = current.columns().layout.family(&family.definition.name) else {
+            continue;
+        };
+        let labels: HashMap<_, _> =
+            later.series.iter().map(|series| (series.identity(), &series.labels)).collect();
+        let mut all: Vec<SeriesLayout> = family.series.iter().cloned().collect();
+        for series in &mut all {
+            if let Some(&labels) = labels.get(&series.identity()) {
+                series.labels = labels.clone();
+            }
+        }
+        all.sort_by(|a, b| a.labels.cmp(&b.labels));
+        family.series = all.into();
+    }
+    earlier.columns_mut().layout =
+        Arc::new(Layout { families, scalars, histograms, ..Layout::unique() });
+    earlier
 }

@@ -14,6 +14,7 @@ use test_support::http::tools;
 use test_support::loopback::{NEVER, WAIT_TIMEOUT, free_address, wait_until};
 use test_support::manual_engine;
 use test_support::push::fake::{FakeServer, send_text};
+use test_support::random::Random;
 
 fn setup() -> (Registry, Counter, FakeServer) {
     let registry = Registry::new();
@@ -352,6 +353,64 @@ fn series_that_end_while_no_pusher_runs_are_counted_once() {
             assert_eq!(received, expected, "summed: {is_summed}, round {round}");
             churn();
         }
+    }
+}
+
+#[test]
+fn series_that_end_around_the_replacement_of_the_engine_are_counted_once() {
+    for seed in 0..100 {
+        let (registry, _, server) = setup();
+        let (is_summed, has_labels) = (seed & 1 == 1, seed & 2 == 2);
+        let (mut choices, mut random, mut expected) = (Random::new(seed), Random::new(!seed), 0);
+        let mut churn = |engine: &Engine| {
+            for _ in 0..random.below(4) {
+                let scope = registry.scope([("peer", random.below(3).to_string())]).unwrap();
+                scope.counter("sent_total", "Sent.").unwrap().inc();
+                expected += 1;
+                if random.below(2) == 0 {
+                    scope.unregister();
+                }
+                (0..random.below(3)).for_each(|_| drop(engine.refresh()));
+            }
+            expected
+        };
+        let target = || match is_summed {
+            true => statsd(server.url()).drop_label("peer", ["*"]),
+            false => statsd(server.url()),
+        };
+        let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
+        let start_engine = |run: u32| {
+            let builder = Engine::builder().registry(&registry).manual(&clock);
+            let builder = if has_labels { builder.label("run", run.to_string()) } else { builder };
+            builder.start().unwrap()
+        };
+
+        let mut engine = start_engine(0);
+        let mut pusher = start(&engine, target());
+        for run in 1..6 {
+            // The old pusher stops before its engine, after it, or after the new pusher's start.
+            let order = choices.below(3);
+            churn(&engine);
+            if order == 0 {
+                pusher.stop();
+                churn(&engine);
+            }
+            drop(engine);
+            if order == 1 {
+                pusher.stop();
+            }
+            engine = start_engine(run);
+            churn(&engine);
+            let successor = start(&engine, target());
+            churn(&engine);
+            pusher = successor;
+            pusher.flush();
+        }
+        let expected = churn(&engine);
+        engine.stop();
+        assert!(pusher.stop().is_complete());
+        let received: u64 = increases(&server, "sent_total").iter().sum();
+        assert_eq!(received, expected, "seed {seed}");
     }
 }
 
