@@ -12,6 +12,7 @@
 
 mod datagrams;
 mod filter;
+mod final_values;
 mod formats;
 mod gap;
 #[cfg(feature = "grpc")]

@@ -59,6 +59,13 @@ impl<'a> Answer<'a> {
         String::from_utf8_lossy(self.body).contains("native histograms are disabled")
     }
 
+    /// Returns `true` if the status is Mimir's 429 for series over its limit. It has written the other
+    /// series, and would answer every retry alike.
+    pub(super) fn exceeds_series_limit(&self) -> bool {
+        self.status == 429
+            && String::from_utf8_lossy(self.body).contains("err-mimir-max-active-series")
+    }
+
     /// Returns the value of a header. The name is case-insensitive.
     pub fn header(&self, name: &str) -> Option<&'a str> {
         let (_, value) = self.headers.iter().find(|(key, _)| key.eq_ignore_ascii_case(name))?;

@@ -60,11 +60,15 @@ pub enum Method {
 /// 504 as permanent. Other failures are retried with exponential backoff, or after the delay in the
 /// `Retry-After` header.
 ///
-/// No payload holds back the later ones for long. Once ten attempts have got 429, a payload that
-/// gets it is dropped if a later one waits. After ten with a 5xx other than 502, 503 and 504, the
-/// next eight payloads are tried in turn, and earlier ones are dropped only if one is accepted. A
-/// delta is then sent once more before it is dropped. A delta that is rejected as invalid or too
-/// large twice in a row is left out of the next one.
+/// A 429 is permanent only if it reports Mimir's limit on active series, and the payload is no delta.
+///
+/// After ten attempts have got a 5xx other than 502, 503 and 504, the next eight payloads are tried
+/// in turn, and earlier ones are dropped only if one is accepted. A delta is then sent once more
+/// before it is dropped. A delta that is rejected as invalid or too large twice in a row is left out
+/// of the next one.
+///
+/// If a dropped payload had the final value of a removed counter, histogram or summary, a later
+/// payload has it again, unless a new series has taken its labels.
 ///
 /// # Examples
 ///

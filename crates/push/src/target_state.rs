@@ -7,6 +7,7 @@
 mod handover;
 mod responses;
 
+use super::final_values::FinalValues;
 use super::gzip;
 use super::ledger::Ledger;
 use super::metrics::{self, DropReason, FailureReason, Reporter, TargetMetrics};
@@ -59,8 +60,11 @@ pub(super) struct TargetState {
     /// The gauge values of the last prepared snapshot. If a gauge is removed without having changed
     /// since then, its value is not sent again. Reset when a payload is lost.
     sent_gauges: Cursor,
-    /// The removed series in queued payloads, with one entry per prepared snapshot.
+    /// The removed series in queued payloads, with one entry per prepared snapshot, if the next
+    /// payload takes the place of a lost one.
     queued_removals: VecDeque<RemovedSeries>,
+    /// The removed series in queued and lost payloads, for any other target.
+    final_values: FinalValues,
     /// Whether a live series was left out of the last prepared snapshot, because a removed series
     /// had the same labels. The next push must then happen even if there is no newer snapshot.
     pub(super) has_withheld_series: bool,
@@ -136,6 +140,7 @@ impl TargetState {
             max_removed: MAX_PUSH_GONE_SERIES,
             sent_gauges: Cursor::new(Tracked::Scalars),
             queued_removals: VecDeque::new(),
+            final_values: FinalValues::default(),
             has_withheld_series: false,
             prepared_generation: start.generation,
             prepared_payload_count: 0,
@@ -294,6 +299,7 @@ impl TargetState {
                 && let Some(removed) = self.queued_removals.pop_back()
             {
                 self.requeue_removed_series(removed);
+                self.sent_gauges = Cursor::new(Tracked::Scalars);
             }
         } else {
             // Any remaining entries belong to payloads that have already left the spool.
@@ -302,6 +308,15 @@ impl TargetState {
 
         let is_final = self.final_snapshot.is_some();
         let mut removed = std::mem::take(&mut self.removed_series);
+        if self.target.protocol.waits() || keeps_only_latest {
+            self.queued_removals.push_back(removed.clone());
+        } else {
+            self.final_values.forget_delivered(self.spool.oldest_generation());
+            if is_final {
+                self.final_values.make_due(self.reporter.status.last_error.is_some());
+            }
+            self.final_values.prepare(snapshot, &mut removed, self.max_removed);
+        }
         removed.omit_sent(&self.sent_gauges);
         self.sent_gauges.advance(snapshot);
         let (snapshot, has_withheld_series) = self.preparer.prepare(snapshot, &removed, is_final);
@@ -309,13 +324,6 @@ impl TargetState {
         self.has_withheld_series = has_withheld_series;
         self.last_prepared = Some(snapshot.clone());
         self.record_push(&due_snapshot.snapshot, &removed);
-
-        // If the protocol waits for each delivery, or newer payloads replace older ones, keep the
-        // removed series so that they can be resent if the payload is lost. Other targets get the
-        // removed series only once, with the time of this snapshot.
-        if self.target.protocol.waits() || keeps_only_latest {
-            self.queued_removals.push_back(removed);
-        }
         self.enqueue_payloads(|protocol, payloads| protocol.prepare(&snapshot, payloads));
     }
 
@@ -327,6 +335,8 @@ impl TargetState {
         let encode = AssertUnwindSafe(|| encode(protocol, &mut payloads));
         if catch_unwind(encode).is_err() {
             self.record_loss();
+            let is_refused = true;
+            self.final_values.record_loss(self.prepared_generation, is_refused);
             self.last_loss = Some(self.due_generation);
             self.reporter.log_data_loss(PROTOCOL_PANICKED);
             return self.reporter.count_failure(FailureReason::Panic, PROTOCOL_PANICKED);
@@ -358,6 +368,7 @@ impl TargetState {
             return;
         };
         self.record_loss();
+        self.final_values.record_loss(part.generation, reason != DropReason::Full);
         self.sent_gauges = Cursor::new(Tracked::Scalars);
         // Requeue all of the snapshot's removed series. Some may have been delivered in another of
         // its payloads, but encoding their final values again does not count them twice.

@@ -171,6 +171,44 @@ impl RemovedSeries {
         });
     }
 
+    /// Returns the counters, histograms and summaries, without exemplars. Unlike the value of a gauge,
+    /// their totals still hold at a later time.
+    #[inline]
+    pub fn totals(&self) -> RemovedSeries {
+        let mut accumulating = self.accumulating.clone();
+        for removed in accumulating.values_mut() {
+            if let StoredValue::Histogram(row) = &mut removed.value {
+                row.exemplars = None;
+            }
+        }
+        let quantiles = self.gauges.iter().filter(|(_, gauge)| is_summary(&gauge.definition));
+        let gauges = quantiles.map(|(key, gauge)| (key.clone(), gauge.clone())).collect();
+        RemovedSeries { accumulating, gauges, omitted_count: 0 }
+    }
+
+    /// Removes the series whose labels a later series has taken, which is in `now` or in `later`.
+    #[inline]
+    pub fn omit_replaced(&mut self, now: &Snapshot, later: &RemovedSeries) {
+        let families = &now.columns.layout.families;
+        let is_live = |(name, labels): &(String, Labels)| {
+            families.binary_search_by(|family| family.definition.name.cmp(name)).is_ok_and(
+                |index| {
+                    families[index]
+                        .series
+                        .binary_search_by(|member| member.labels.cmp(labels))
+                        .is_ok()
+                },
+            )
+        };
+        for all in [&mut self.accumulating, &mut self.gauges] {
+            all.retain(|key, _| {
+                !(is_live(key)
+                    || later.accumulating.contains_key(key)
+                    || later.gauges.contains_key(key))
+            });
+        }
+    }
+
     fn is_empty(&self) -> bool {
         self.accumulating.is_empty() && self.gauges.is_empty()
     }

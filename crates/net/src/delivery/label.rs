@@ -34,9 +34,7 @@ macro_rules! failure_reasons {
                     Reason::Timeout => Self::Timeout,
                     Reason::Closed => Self::Closed,
                     Reason::Malformed => Self::Malformed,
-                    Reason::RetryableStatus | Reason::Throttled | Reason::ServerError => {
-                        Self::Status
-                    }
+                    Reason::RetryableStatus | Reason::ServerError => Self::Status,
                     Reason::Refused | Reason::Invalid => Self::Refused,
                     Reason::IncompleteWrite => Self::IncompleteWrite,
                     Reason::Panic => Self::Panic,

@@ -95,7 +95,7 @@ impl<Q: Queue> Delivery<Q> {
                 self.backoff.record_failure(*retry_after, Instant::now());
             }
             // The next batch gets its turn at once, but the endpoint has not recovered.
-            Outcome::Overtaken { .. } | Outcome::Dropped { reason: Reason::Throttled, .. } => {}
+            Outcome::Overtaken { .. } => {}
             // The endpoint has responded, so there is no need to back off.
             _ => self.backoff.reset(),
         }

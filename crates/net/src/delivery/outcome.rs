@@ -54,10 +54,8 @@ pub enum Reason {
     Closed,
     /// The response is invalid or too large.
     Malformed,
-    /// The status says that the endpoint accepts nothing for now, as 503 does.
+    /// The status says that the endpoint accepts nothing for now, as 429 and 503 do.
     RetryableStatus,
-    /// The status says that a limit is reached, which may be one on the batch's content.
-    Throttled,
     /// The status reports an error in the server, which the batch may have caused.
     ServerError,
     /// The status is permanent, and blames the content or the size of the batch.

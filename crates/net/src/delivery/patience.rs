@@ -1,14 +1,11 @@
 //! Keeps one batch from holding back the later ones.
 //!
-//! A 429 or a 500 may be about the receiver, and then nothing should be dropped. It may also be
-//! about the batch, and then no retry will succeed. Both are retried until the receiver has
-//! declined [`MAX_DECLINED_ATTEMPTS`] attempts. From then on, if a later batch waits:
-//!
-//! - After a 429, the batch is dropped. Mimir answers so for one series over a limit, although it
-//!   has written the others, so every batch must get its turn.
-//! - After a 500, a later batch is tried once, without a backoff. Only if that is accepted are the
-//!   ones before it dropped, so an outage loses nothing unless it ends between those two attempts.
-//!   Each such trial reaches one batch further, and after the last one the trials begin anew.
+//! A 500 may be about the receiver, and then nothing should be dropped. It may also be about the
+//! batch, and then no retry will succeed. It is retried until the receiver has declined
+//! [`MAX_DECLINED_ATTEMPTS`] attempts. From then on, each failed retry is followed by a trial of a
+//! later batch, without a backoff. Only if that is accepted are the ones before it dropped, so an
+//! outage loses nothing unless it ends between those two attempts. Each trial reaches one batch
+//! further, and after the last one the trials begin anew.
 //!
 //! The count belongs to the endpoint. If it began anew with each batch, a fault in every snapshot
 //! would let the queue fall behind for good.
@@ -59,12 +56,12 @@ impl Patience {
                 }
             }
             Outcome::Failed { reason, message, .. } => {
-                if matches!(reason, Reason::Throttled | Reason::ServerError) {
+                if *reason == Reason::ServerError {
                     self.accepted = 0;
                     self.declined = self.declined.saturating_add(1);
                     let is_exhausted = self.declined >= MAX_DECLINED_ATTEMPTS;
                     if is_exhausted && waiting > 0 && attempt != Attempt::Trial {
-                        return self.give_way(*reason, message, waiting);
+                        return self.give_way(message, waiting);
                     }
                 }
                 self.next = Attempt::Retry;
@@ -89,11 +86,7 @@ impl Patience {
         self.overtaken = 0;
     }
 
-    fn give_way(&mut self, reason: Reason, message: &str, waiting: usize) -> Outcome {
-        if reason == Reason::Throttled {
-            let advice = "retries have not helped, so later data goes ahead; check its limits";
-            return Outcome::Dropped { reason, message: format!("{message}; {advice}") };
-        }
+    fn give_way(&mut self, message: &str, waiting: usize) -> Outcome {
         self.next = Attempt::Trial;
         self.overtaken = if self.overtaken < waiting { self.overtaken + 1 } else { 1 };
         Outcome::Overtaken { message: message.to_owned(), count: self.overtaken }
@@ -113,10 +106,9 @@ mod tests {
 
     #[test]
     fn only_a_status_that_may_be_about_the_batch_makes_it_give_way() {
-        let reasons =
-            [Reason::Throttled, Reason::ServerError, Reason::RetryableStatus, Reason::Timeout];
+        let reasons = [Reason::ServerError, Reason::RetryableStatus, Reason::Timeout];
         let counts = reasons.map(|reason| attempts(&mut Patience::default(), reason));
-        assert_eq!(counts, [Some(10), Some(10), None, None]);
+        assert_eq!(counts, [Some(10), None, None]);
     }
 
     #[test]
@@ -138,16 +130,16 @@ mod tests {
     #[test]
     fn patience_returns_when_a_retry_succeeds_or_many_batches_are_accepted() {
         let mut patience = Patience::default();
-        assert_eq!(attempts(&mut patience, Reason::Throttled), Some(10));
-        for (accepted, expected) in [(0, 1), (99, 1), (100, 10)] {
+        assert_eq!(attempts(&mut patience, Reason::ServerError), Some(10));
+        for (accepted, expected) in [(1, 1), (99, 1), (100, 10)] {
             for _ in 0..accepted {
                 patience.review(Outcome::Delivered, 1);
             }
-            assert_eq!(attempts(&mut patience, Reason::Throttled), Some(expected), "{accepted}");
+            assert_eq!(attempts(&mut patience, Reason::ServerError), Some(expected), "{accepted}");
         }
-        let alone = patience.review(Outcome::failed(Reason::Throttled, ""), 0);
+        let alone = patience.review(Outcome::failed(Reason::ServerError, ""), 0);
         assert!(matches!(alone, Outcome::Failed { .. }));
         patience.review(Outcome::Delivered, 1);
-        assert_eq!(attempts(&mut patience, Reason::Throttled), Some(10));
+        assert_eq!(attempts(&mut patience, Reason::ServerError), Some(10));
     }
 }

@@ -40,6 +40,7 @@ impl Content {
             (404 | 405, Content::Metrics) => "check the path of the target's URL, and its method",
             (404 | 405, Content::Notifications) => "check the path of the URL",
             (413, _) => "the payload is too large for the server",
+            (429, Content::Metrics) => "send fewer series, or raise the server's limit",
             (_, Content::Metrics) => "it rejected the payload as invalid",
             (_, Content::Notifications) => "the receiver rejected the message",
         };
@@ -49,10 +50,8 @@ impl Content {
 
     fn reason(self, status: u16) -> Reason {
         match (status, self) {
-            // Remote write and OTLP forbid retrying a 408. A limit on notifications is one on their
-            // rate, so a later one would fare no better.
-            (502..=504, _) | (408 | 429, Content::Notifications) => Reason::RetryableStatus,
-            (429, Content::Metrics) => Reason::Throttled,
+            // Remote write and OTLP forbid retrying a 408.
+            (429 | 502..=504, _) | (408, Content::Notifications) => Reason::RetryableStatus,
             (500..=599, _) => Reason::ServerError,
             (400 | 413 | 422, _) => Reason::Invalid,
             _ => Reason::Refused,

@@ -63,15 +63,12 @@ impl TargetState {
 
     /// Reports `outcome`, and removes the first payload if it was delivered or dropped.
     fn apply_outcome(&mut self, outcome: Outcome) -> Outcome {
-        // After a 429, a delta would be dropped without a trial, and its increases with it.
-        let is_throttled_delta = self.target.protocol.waits()
-            && matches!(outcome, Outcome::Failed { reason: Reason::Throttled, .. });
-        let waiting = if is_throttled_delta { 0 } else { self.rival_count().min(MAX_OVERTAKEN) };
-        let outcome = self.patience.review(outcome, waiting);
+        let outcome = self.patience.review(outcome, self.rival_count().min(MAX_OVERTAKEN));
         self.reporter.report(&outcome, 1);
         match outcome {
             Outcome::Delivered => {
                 let part = self.spool.pop().and_then(|entry| entry.part);
+                self.final_values.record_delivery();
                 // The target has now received this payload's removed series, so the next payload
                 // need not repeat them.
                 if part.is_some() && self.target.settings.keeps_only_latest {
@@ -116,7 +113,10 @@ impl TargetState {
         let protocol = &mut self.target.protocol;
         // If the protocol returns no verdict, the payload is retried.
         let interpret = AssertUnwindSafe(|| {
-            if Content::Metrics.is_retried(response.status) {
+            // The next delta would repeat the increases that were written, so a delta is retried.
+            if answer.exceeds_series_limit() && !protocol.waits() {
+                Some(Verdict::Refused)
+            } else if Content::Metrics.is_retried(response.status) {
                 protocol.unavailable(part, &entry.payload, &answer)
             } else {
                 Some(protocol.answered(part, &entry.payload, &answer))

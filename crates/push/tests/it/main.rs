@@ -7,6 +7,7 @@ mod connections;
 mod delivery;
 mod environment;
 mod filter;
+mod final_values;
 mod flush;
 mod grpc;
 mod grpc_collector;

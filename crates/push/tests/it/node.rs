@@ -7,6 +7,9 @@ use tachometer::{Counter, Engine, Pusher, Registry, Snapshot, Target, TextEncode
 use test_support::push::fake::wait_until;
 
 pub const OK: &str = "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n";
+/// The message of a 429 from Mimir, when it has written all series but those over its limit.
+pub const OVER_SERIES_LIMIT: &str =
+    "the tenant exceeded the active series limit (err-mimir-max-active-series)";
 pub const SHORT_DELAY: Duration = Duration::from_millis(10);
 /// A timeout for tests with hung servers. It is long enough for a responsive server on a busy
 /// machine.

@@ -3,7 +3,7 @@
 //! `Node::step` adds 1 to the counter `n_total` and pushes a snapshot, so the counter's value
 //! identifies each payload.
 
-use crate::node::{Node, start, text_target};
+use crate::node::{Node, OVER_SERIES_LIMIT, start, text_target};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
@@ -13,40 +13,43 @@ use test_support::push::fake::{FakeServer, send_text, wait_until};
 
 /// Starts a server that responds with the status that `status_of` returns for the payload.
 fn server(status_of: impl Fn(u64) -> u16 + Send + Sync + 'static) -> Arc<FakeServer> {
+    server_saying("", status_of)
+}
+
+/// Like [`server`], with `message` as the body of each response.
+fn server_saying(
+    message: &'static str,
+    status_of: impl Fn(u64) -> u16 + Send + Sync + 'static,
+) -> Arc<FakeServer> {
     let cell = Arc::new(OnceLock::<Weak<FakeServer>>::new());
     let this = cell.clone();
     let server = Arc::new(FakeServer::with_handler("127.0.0.1:0", move |number, stream| {
         let Some(value) = this.wait().upgrade().map(|it| it.values("n_total")[number]) else {
             return;
         };
-        send_text(stream, &format!("HTTP/1.1 {} X\r\n\r\n", status_of(value)));
+        send_text(stream, &format!("HTTP/1.1 {} X\r\n\r\n{message}", status_of(value)));
     }));
     cell.set(Arc::downgrade(&server)).unwrap();
     server
 }
 
 #[test]
-fn a_limit_that_every_payload_exceeds_gives_each_its_turn() {
-    let is_limited = Arc::new(AtomicBool::new(true));
-    let limit = is_limited.clone();
-    let server = server(move |_| if limit.load(Ordering::SeqCst) { 429 } else { 200 });
+fn a_limit_on_series_gives_each_payload_its_turn() {
+    let server = server_saying(OVER_SERIES_LIMIT, |value| if value < 20 { 429 } else { 200 });
     let node = Node::new();
     let pusher = start(&node, text_target(server.url()));
-    for _ in 1..=20 {
+    for _ in 1..20 {
         node.step(&pusher);
     }
-    wait_until("the last payload", || server.values("n_total").contains(&20));
-    let mut values = server.values("n_total");
-    assert_eq!(values[..10], [1; 10], "a 429 is retried at first");
-    values.dedup();
-    assert_eq!(values, Vec::from_iter(1..=20));
+    wait_until("the refusals", || server.requests().len() >= 19);
     let problems = node.engine.handle().degradations();
     assert!(
         problems.iter().any(|it| it.what.contains("data is dropped: an attempt failed for good"))
     );
 
-    is_limited.store(false, Ordering::SeqCst);
+    node.step(&pusher);
     wait_until("the last payload to be accepted", || pusher.status()[0].sent == 1);
+    assert_eq!(server.values("n_total"), Vec::from_iter(1..=20));
     assert_eq!(pusher.status()[0].dropped, 19);
 }
 
@@ -82,8 +85,9 @@ fn several_payloads_in_a_row_that_break_the_server_give_way() {
 #[test]
 fn a_declined_payload_does_not_keep_the_final_one_back() {
     for status in [429, 500] {
-        let (node, server) =
-            (Node::new(), server(move |value| if value == 1 { status } else { 200 }));
+        let message = if status == 429 { OVER_SERIES_LIMIT } else { "" };
+        let server = server_saying(message, move |value| if value == 1 { status } else { 200 });
+        let node = Node::new();
         // Ten attempts would take longer than the flush.
         let backoff = Duration::from_secs(1);
         let target = text_target(server.url()).retry(backoff, backoff);
@@ -98,7 +102,7 @@ fn a_declined_payload_does_not_keep_the_final_one_back() {
 
 #[test]
 fn a_long_outage_loses_nothing() {
-    for status in [500, 503] {
+    for status in [429, 500, 503] {
         let node = Node::new();
         let is_down = Arc::new(AtomicBool::new(true));
         let (may_recover, down) = (Arc::new(AtomicBool::new(false)), is_down.clone());
@@ -114,6 +118,7 @@ fn a_long_outage_loses_nothing() {
             node.step(&pusher);
         }
         server.wait_for(30);
+        assert_eq!(pusher.status()[0].dropped, 0, "{status}");
         may_recover.store(true, Ordering::SeqCst);
         wait_until("all payloads", || pusher.status()[0].waiting == 0);
         assert!(server.values("n_total").ends_with(&[1, 2, 3, 4, 5]), "{status}");

@@ -351,7 +351,10 @@ fn markers_and_metadata_of_dropped_requests_are_resent() {
         send_text(stream, RESPONSE_WITHOUT_COUNTS)
     });
     wait_until_delivered(&pusher);
-    advance(&["stays", "back"], 1);
+    // The first of these repeats the lost final value, and the second ends its series again.
+    for _ in 0..2 {
+        advance(&["stays", "back"], 1);
+    }
     wait_until_delivered(&pusher);
     let requests: Vec<_> = server.requests().iter().map(|request| decode(request).1).collect();
     // The marker is resent only for the series that is still gone. The metadata is resent too, and

@@ -1,6 +1,7 @@
 //! Pushes to Prometheus with remote write.
 
 use super::{TempDir, promql, query_json};
+use crate::node::OVER_SERIES_LIMIT;
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -38,7 +39,7 @@ fn prometheus_stores_every_sample_despite_lost_responses_and_refusals() {
 }
 
 /// Pushes through a proxy that passes every request to the Prometheus at `address`. The response to
-/// the third is lost. Those from the tenth to the 25th are replaced by 429, with which Mimir
+/// the third is lost. Those from the tenth to the 19th are replaced by 429, with which Mimir
 /// reports a series over its limit.
 fn assert_stores_all_despite_refusals(address: SocketAddr, version: RemoteWriteVersion) {
     let cell = Arc::new(OnceLock::<Weak<FakeServer>>::new());
@@ -54,7 +55,7 @@ fn assert_stores_all_despite_refusals(address: SocketAddr, version: RemoteWriteV
         server.read_to_string(&mut response).unwrap();
         match number {
             2 => {}
-            9..25 => send_text(stream, "HTTP/1.1 429 Too Many Requests\r\n\r\n"),
+            9..19 => send_text(stream, &format!("HTTP/1.1 429 X\r\n\r\n{OVER_SERIES_LIMIT}")),
             _ => {
                 counted
                     .fetch_add(usize::from(response.starts_with("HTTP/1.1 4")), Ordering::SeqCst);
