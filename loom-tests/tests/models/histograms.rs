@@ -6,17 +6,18 @@
 //! *cut* adds all of these to the totals.
 
 use crate::{RACE, models, mutation_tests};
+use loom::sync::atomic::{AtomicBool, Ordering};
 use loom_tests::Kind::Histogram;
 use loom_tests::Start::{self, Shardless, Warm};
 use loom_tests::{
     BUCKETS, JOURNAL, ONE_BLOCK, Process, Series, Thread, assert_reachable, finish, update,
 };
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 use tachometer_kernel::histogram::{Shape, Splits};
 use tachometer_kernel::model::Settings;
 use tachometer_kernel::record::{TracedValue, Update, apply, record_all};
-use tachometer_kernel::{Statistic, statistic};
+use tachometer_kernel::{Statistic, retire, statistic};
 
 /// A value, which must be below 8, and its weight: the number of times that it is recorded.
 type Weighted = (u64, u64);
@@ -128,12 +129,13 @@ fn kept_blocks() {
     assert_eq!(assert_prefix(&process, series, &VALUES), VALUES.len(), "lost");
 }
 
-/// The bound 4 splits the bucket of 4 and 5. Each cut, even one that reads a block while the thread
-/// writes it, must have the count at that bound for a prefix of the values.
+/// The bound 4 splits the bucket of 4 and 5.
+static SPLITS: LazyLock<[Splits; 1]> = LazyLock::new(|| [Splits::new(Shape::new(1), [4].into())]);
+
+/// Each cut, even one that reads a block while the thread writes it, must have the count at the
+/// bound of [`SPLITS`] for a prefix of the values.
 fn split_bucket(start: Start, cut: fn(&mut Process) -> tachometer_kernel::cut::Cut) {
     const VALUES: [Weighted; 3] = [(5, 100), (4, 100), (5, 1)];
-    static SPLITS: LazyLock<[Splits; 1]> =
-        LazyLock::new(|| [Splits::new(Shape::new(1), [4].into())]);
     // The side counts of the split take 16 bytes.
     let settings = Settings { pool: ONE_BLOCK + 16, shared_pool: 2 * ONE_BLOCK, ..BUCKETS };
     let (mut process, []) = Process::new(settings, []);
@@ -155,6 +157,39 @@ fn split_bucket(start: Start, cut: fn(&mut Process) -> tachometer_kernel::cut::C
     finish(thread);
     process.cut();
     assert_eq!(counts(&process), (100, 201), "not exact");
+}
+
+/// A cut frees the slot of a histogram without bounds, while the thread records in another one. The
+/// slot then serves a histogram with [`SPLITS`], which must not use the blocks of the first.
+fn other_bounds() {
+    let settings = Settings { pool: 4 * ONE_BLOCK, shared_pool: 8 * ONE_BLOCK, ..BUCKETS };
+    let (mut process, [old, other]) = Process::new(settings, [Histogram; 2]);
+    let mut thread = Thread::new(&mut process, Warm);
+    // Both of the thread's buffers get blocks.
+    for _ in 0..2 {
+        process.cut();
+        thread.run(|| record(old, (5, 100)));
+    }
+    retire(old.range());
+    let is_reused = Arc::new(AtomicBool::new(false));
+    let flag = is_reused.clone();
+    let thread = thread.spawn(move || {
+        record(other, (5, 100));
+        let is_reused = flag.load(Ordering::Acquire);
+        if is_reused {
+            record(old, (5, 2));
+        }
+        is_reused
+    });
+    process.cut();
+    assert_eq!(process.slots.allocate_with_splits(1, &*SPLITS, 1), Ok(old.range()));
+    is_reused.store(true, Ordering::Release);
+    let has_recorded = finish(thread);
+    assert_reachable("the thread records in the new histogram", has_recorded);
+    process.assert_totals(&[(other, 100), (old, 2 * u64::from(has_recorded))]);
+    if let Some(counts) = process.cutter.counts(old.slot as usize) {
+        assert_eq!(counts.cumulative(&[4]).next(), Some(0), "not exact");
+    }
 }
 
 /// A cut contains all of a batch or none of it, even if the batch is larger than the journal.
@@ -223,6 +258,7 @@ models! {
     enlarging_a_journal_loses_nothing: 2, enlarged_journal();
     a_full_pool_overflows_to_the_shared_buffer: 1, full_pool();
     kept_blocks_are_reused: 2, kept_blocks();
+    a_freed_slot_serves_other_bounds: 2, other_bounds();
     split_buckets_are_exact: 2, split_bucket(Warm, Process::cut);
     split_buckets_are_exact_in_an_incomplete_cut: 2, split_bucket(Warm, Process::cut_without_waiting);
     split_buckets_are_exact_in_the_shared_buffer: 1, split_bucket(Shardless, Process::cut);
@@ -235,6 +271,7 @@ models! {
 // Each test breaks one step of the protocol. An entry has the name of the test, the broken step, a
 // part of the expected failure message, the maximum number of preemptions, and the model.
 mutation_tests! {
+    fails_if_a_freed_slot_keeps_its_buckets: DiscardBuckets, "not exact", 2, other_bounds();
     fails_if_publishing_journal_entries_is_relaxed:
         JournalHead, RACE, 2, polled(SHORT_ENTRIES, false);
     fails_if_freeing_journal_entries_is_relaxed:

@@ -442,7 +442,9 @@ impl Cutter {
                     Class::Histogram(_) => {
                         self.histograms.reset(slot);
                         sampling_shards.iter().for_each(|shard| shard.reset_sampling(slot));
-                        pools.iter().for_each(|pool| pool.discard(slot));
+                        if !is_weakened(Site::DiscardBuckets) {
+                            pools.iter().for_each(|pool| pool.discard(slot));
+                        }
                     }
                 }
             }

@@ -70,6 +70,8 @@ pub enum Site {
     /// Updating both the current and the saved counts of a histogram when another histogram is
     /// merged into it. After an incomplete cut, the next cut restores the saved counts.
     MergeSaved,
+    /// Discarding the buckets that threads keep for a histogram whose slot is freed.
+    DiscardBuckets,
     /// Making a drained bucket that has a split refuse values again.
     CloseSplit,
     /// The extra flip by which a cut reaches a shared buffer that an earlier cut could not drain.
