@@ -175,21 +175,18 @@ fn other_bounds() {
     let flag = is_reused.clone();
     let thread = thread.spawn(move || {
         record(other, (5, 100));
-        let is_reused = flag.load(Ordering::Acquire);
-        if is_reused {
-            record(old, (5, 2));
+        while !flag.load(Ordering::Acquire) {
+            loom::thread::yield_now();
         }
-        is_reused
+        record(old, (5, 2));
     });
     process.cut();
     assert_eq!(process.slots.allocate_with_splits(1, &*SPLITS, 1), Ok(old.range()));
     is_reused.store(true, Ordering::Release);
-    let has_recorded = finish(thread);
-    assert_reachable("the thread records in the new histogram", has_recorded);
-    process.assert_totals(&[(other, 100), (old, 2 * u64::from(has_recorded))]);
-    if let Some(counts) = process.cutter.counts(old.slot as usize) {
-        assert_eq!(counts.cumulative(&[4]).next(), Some(0), "not exact");
-    }
+    finish(thread);
+    process.assert_totals(&[(other, 100), (old, 2)]);
+    let counts = process.cutter.counts(old.slot as usize).unwrap();
+    assert_eq!(counts.cumulative(&[4]).next(), Some(0), "not exact");
 }
 
 /// A cut contains all of a batch or none of it, even if the batch is larger than the journal.
@@ -271,7 +268,7 @@ models! {
 // Each test breaks one step of the protocol. An entry has the name of the test, the broken step, a
 // part of the expected failure message, the maximum number of preemptions, and the model.
 mutation_tests! {
-    fails_if_a_freed_slot_keeps_its_buckets: DiscardBuckets, "not exact", 2, other_bounds();
+    fails_if_a_freed_slot_keeps_its_buckets: DiscardBuckets, "lost or doubled", 2, other_bounds();
     fails_if_publishing_journal_entries_is_relaxed:
         JournalHead, RACE, 2, polled(SHORT_ENTRIES, false);
     fails_if_freeing_journal_entries_is_relaxed:
