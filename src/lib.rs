@@ -140,7 +140,7 @@
 //! |---|---|
 //! | Global allocator | Every kind of handle works. If the engine allocates while it holds one of its locks, the allocator's updates may be dropped or counted in a family's overflow series. Create handles from a [`Registry`] outside the allocator. An allocator that has fork handlers must install them by its first allocation, as jemalloc does. |
 //! | Panic hook or thread-local destructor | Updates are counted. |
-//! | Signal handler | Updates of existing series are counted, even if the handler interrupts another update. Do not register a metric or use new label values in a handler. Call [`prepare_thread`] first: in a process with more than 32 `pthread` keys, a thread's first update can allocate. |
+//! | Signal handler | Updates of existing series are counted, even if the handler interrupts another update. Do not register a metric, use new label values or exceed the capacity of an [`Operations`] in a handler. Call [`prepare_thread`] first: in a process with more than 32 `pthread` keys, a thread's first update can allocate. |
 //! | Locked memory (`mlockall`) or strict overcommit | Only the writable part of each reservation is locked or committed. That part grows with the number of series. [`prepare_thread`] makes enough shared storage writable for every possible histogram bucket. |
 //!
 //! # Platforms

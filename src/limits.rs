@@ -53,7 +53,6 @@
 //! | An adapter's limit of series per metric, by default [`DEFAULT_FAMILY_LIMIT`] | Further label sets share series with `overflow="true"`, which keep boolean attributes and levels. They are dropped if they are gauges, totals, or observed by a callback. | `tachometer_facade_refused_total{reason="limit"}` |
 //! | 10,000 gauges or up-down counters of one metric that are beyond an adapter's limit and not zero | A new gauge is NaN until it is set. An up-down counter gets no new series. | `tachometer_facade_refused_total{reason="limit"}` |
 //! | [`MAX_MISTAKEN_ROUTES`], or a fifth of the family limit if that is less, for the routes of an `HttpLayer` that have only had 4xx responses | Such requests to further routes have `route="other"`. | A log line |
-//! | The capacity of an [`Operations`](crate::Operations), or 32 operations of one kind in a Raft node | Further operations are counted, but their age is unknown. | The log, and a count above the capacity |
 //! | [`MAX_STAGES`] of an operation | [`Stages::with_timing`](crate::Stages::with_timing) fails. | An error |
 //! | [`SLOWEST_OPERATIONS`] per metric and snapshot | Faster operations are only recorded in the metrics. | – |
 //! | 56 concurrent insertions into a metric's slowest operations | Further operations are only recorded in the metrics. | The log |

@@ -10,7 +10,7 @@
 //!
 //! Each slot is one word. [`Table::begin`] claims a free slot by writing a start time to it, and
 //! returns the [`Ticket`] that is required to free that slot again. An operation that finds no free
-//! slot is counted, but its start time is not stored. A *reading* is one call of [`Table::read`].
+//! slot gets no ticket. A *reading* is one call of [`Table::read`].
 //!
 //! # Correctness
 //!
@@ -86,16 +86,13 @@ pub struct Table {
     padding: usize,
     /// A power of two.
     capacity: usize,
-    /// The number of open operations that found no slot.
-    untimed: AtomicUsize,
     /// [`FULL`], or a slot that was free when few others were.
     hint: AtomicUsize,
     /// [`USED`] and [`CHECKING`].
     state: AtomicUsize,
 }
 
-/// The token that ends one operation. It holds the operation's slot, or an out-of-range index if no
-/// slot was assigned.
+/// The token that ends one operation.
 #[derive(Debug)]
 pub struct Ticket {
     slot: usize,
@@ -106,10 +103,8 @@ pub struct Ticket {
 /// The result of [`Table::read`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Reading {
-    /// The number of open operations that have a slot.
-    pub timed: usize,
-    /// The number of open operations that have no slot.
-    pub untimed: usize,
+    /// The number of open operations.
+    pub count: usize,
     /// The earliest start time in a slot.
     pub oldest: Option<u64>,
 }
@@ -120,8 +115,8 @@ impl Table {
         let capacity = capacity.next_power_of_two();
         let padding = if capacity >= PADDING { PADDING } else { 0 };
         let words = (0..capacity + 2 * padding).map(|_| AtomicU64::new(FREE)).collect();
-        let [untimed, hint, state] = [0; 3].map(AtomicUsize::new);
-        Table { words, padding, capacity, untimed, hint, state }
+        let [hint, state] = [0; 2].map(AtomicUsize::new);
+        Table { words, padding, capacity, hint, state }
     }
 
     #[inline(always)]
@@ -140,12 +135,13 @@ impl Table {
     }
 
     /// Opens an operation that started at the time `start`. The slot `preferred`, modulo the
-    /// capacity, is tried first, so that a thread can keep writing the same cache line.
+    /// capacity, is tried first, so that a thread can keep writing the same cache line. Returns
+    /// `None` if it finds no free slot.
     #[inline]
-    pub fn begin(&self, start: u64, preferred: usize) -> Ticket {
+    pub fn begin(&self, start: u64, preferred: usize) -> Option<Ticket> {
         let start = start.max(FREE + 1);
         let slot = preferred & (self.capacity - 1);
-        let slot = if self.claim(slot, start) { slot } else { self.claim_near(slot, start) };
+        let slot = if self.claim(slot, start) { slot } else { self.claim_near(slot, start)? };
         // Loom orders only fences in a sequentially consistent way, and not other accesses.
         if cfg!(tachometer_loom) {
             fence(Ordering::SeqCst);
@@ -154,48 +150,44 @@ impl Table {
         if self.state.load(Ordering::SeqCst) & USED == 0 {
             self.state.fetch_or(USED, Ordering::SeqCst);
         }
-        Ticket { slot, forks: forks() }
+        Some(Ticket { slot, forks: forks() })
     }
 
     /// Claims a slot shortly after `preferred` if it finds one, and otherwise any slot. A thread with
     /// several operations then still writes cache lines of its own.
     #[inline(never)]
-    fn claim_near(&self, preferred: usize, start: u64) -> usize {
+    fn claim_near(&self, preferred: usize, start: u64) -> Option<usize> {
         let region = (self.capacity / REGIONS).max(NEAR_SEARCH);
         let first = hash_of(start);
         for step in 0..NEAR_SEARCH {
             let slot = (preferred + ((first + step) & (region - 1))) & (self.capacity - 1);
             if self.claim(slot, start) {
-                return slot;
+                return Some(slot);
             }
         }
         self.claim_any(start)
     }
 
-    /// Claims any free slot, or counts the operation as untimed if there is none.
+    /// Claims any free slot.
     ///
     /// The search begins at a hash of `start`, so that one thread's operations do not form a
     /// cluster that every search must scan.
-    fn claim_any(&self, start: u64) -> usize {
+    fn claim_any(&self, start: u64) -> Option<usize> {
         let first = hash_of(start);
         let slots = self.capacity;
         let mut candidates = (0..slots).map(|step| (first + step) & (slots - 1));
         let claim = |slot: &usize| self.claim(*slot, start);
-        // Relaxed, here and below: the hint and the count publish nothing.
+        // Relaxed, here and below: the hint publishes nothing.
         let hint = self.hint.load(Ordering::Relaxed);
         let found = match candidates.by_ref().take(SHORT_SEARCH).find(claim) {
-            Some(slot) if hint != FULL => return slot,
+            Some(slot) if hint != FULL => return Some(slot),
             None if hint != FULL => std::iter::once(hint).chain(candidates).find(claim),
             found => found,
         };
         if found.unwrap_or(FULL) != hint {
             self.hint.store(found.unwrap_or(FULL), Ordering::Relaxed);
         }
-        found.unwrap_or_else(|| {
-            // `end` subtracts it again.
-            self.untimed.fetch_add(1, Ordering::Relaxed);
-            slots
-        })
+        found
     }
 
     /// Stores `start` in `slot`. Returns `false`, and does nothing, if the slot is not free.
@@ -223,10 +215,6 @@ impl Table {
             return;
         }
         // All accesses are relaxed; see the module's documentation.
-        if ticket.slot >= self.capacity {
-            self.untimed.fetch_sub(1, Ordering::Relaxed);
-            return;
-        }
         self.slot(ticket.slot).store(FREE, Ordering::Relaxed);
         if self.hint.load(Ordering::Relaxed) == FULL {
             self.hint.store(ticket.slot, Ordering::Relaxed);
@@ -243,9 +231,7 @@ impl Table {
     /// Counts the open operations and finds the oldest.
     #[inline]
     pub fn read(&self) -> Reading {
-        // Relaxed: the count publishes nothing.
-        let untimed = self.untimed.load(Ordering::Relaxed);
-        let mut reading = Reading { untimed, ..Reading::default() };
+        let mut reading = Reading::default();
         if !self.is_idle() {
             self.read_slots(&mut reading);
         }
@@ -254,10 +240,10 @@ impl Table {
 
     fn read_slots(&self, reading: &mut Reading) {
         for start in self.starts() {
-            reading.timed += 1;
+            reading.count += 1;
             reading.oldest = Some(reading.oldest.map_or(start, |oldest| oldest.min(start)));
         }
-        if reading.timed == 0 {
+        if reading.count == 0 {
             self.check_if_idle();
         }
     }
@@ -291,7 +277,6 @@ impl ResetInChild for Table {
     fn reset_in_child(&self) {
         // Relaxed: the child has one thread.
         self.slots().iter().for_each(|slot| slot.store(FREE, Ordering::Relaxed));
-        self.untimed.store(0, Ordering::Relaxed);
         self.hint.store(0, Ordering::Relaxed);
         self.state.store(0, Ordering::Relaxed);
     }
@@ -305,7 +290,7 @@ mod tests {
     fn the_slots_of_an_idle_table_are_not_read() {
         let table = Table::new(4);
         for start in 1..4 {
-            let ticket = table.begin(start, 0);
+            let ticket = table.begin(start, 0).unwrap();
             assert_eq!([table.read().oldest, table.read().oldest], [Some(start); 2]);
             table.end(ticket);
             assert_eq!(table.read(), Reading::default());
@@ -319,22 +304,20 @@ mod tests {
     fn the_operations_of_a_thread_stay_near_its_preferred_slot() {
         let table = Table::new(256);
         for start in 1..=20 {
-            assert!((128..192).contains(&table.begin(1_000 * start, 128).slot));
+            assert!((128..192).contains(&table.begin(1_000 * start, 128).unwrap().slot));
         }
     }
 
     #[test]
     fn a_full_table_is_searched_again_only_after_an_operation_has_ended() {
         let table = Table::new(4_096);
-        let mut tickets = Vec::from_iter((1..=4_097).map(|start| table.begin(start, 0)));
-        assert_eq!((table.read().timed, table.read().untimed), (4_096, 1));
+        let mut tickets = Vec::from_iter((1..=4_097).filter_map(|start| table.begin(start, 0)));
+        assert_eq!((tickets.len(), table.read().count), (4_096, 4_096));
         // Free a slot without telling the table. Only a long search can find it.
         table.slots()[1_000].store(FREE, Ordering::Relaxed);
-        table.end(table.begin(1, 0));
-        let _untimed = table.begin(1, 0);
-        assert_eq!((table.read().timed, table.read().untimed), (4_095, 2));
+        assert!(table.begin(1, 0).is_none());
         table.end(tickets.swap_remove(7));
-        let _timed = [1, 2].map(|start| table.begin(start, 0));
-        assert_eq!((table.read().timed, table.read().untimed), (4_096, 2));
+        assert!([1, 2].map(|start| table.begin(start, 0)).iter().all(Option::is_some));
+        assert_eq!(table.read().count, 4_096);
     }
 }

@@ -1,5 +1,4 @@
 //! Models of the table that holds the start times of operations in progress, one in each *slot*.
-//! An operation that finds no free slot is still counted, as *untimed*.
 //!
 //! Operations begin and end on several threads while the table is read. A reading includes every
 //! open operation, and no operation that has ended.
@@ -20,8 +19,9 @@ fn competing(capacity: usize) {
     });
     let tickets = threads.map(|thread| thread.join().unwrap());
     let reading = table.read();
-    assert_eq!(reading.timed + reading.untimed, 2, "an open operation is missing");
-    assert_eq!(reading.timed, capacity);
+    let tickets = Vec::from_iter(tickets.into_iter().flatten());
+    assert_eq!(reading.count, tickets.len(), "an open operation is missing");
+    assert_eq!(reading.count, capacity);
     assert!(capacity == 1 || reading.oldest == Some(10));
     for ticket in tickets {
         table.end(ticket);
@@ -32,37 +32,38 @@ fn competing(capacity: usize) {
 /// One operation stays open while two threads share the other slot.
 fn stalled() {
     let table = Arc::new(Table::new(2));
-    let stalled = table.begin(10, 0);
+    let stalled = table.begin(10, 0).unwrap();
     let threads = [20, 30].map(|start| {
         let table = table.clone();
-        thread::spawn(move || table.end(table.begin(start, 0)))
+        thread::spawn(move || table.begin(start, 0).map(|ticket| table.end(ticket)))
     });
     let reading = table.read();
     assert_eq!(reading.oldest, Some(10));
-    assert_reachable("another operation is seen", reading.timed == 2);
+    assert_reachable("another operation is seen", reading.count == 2);
     for thread in threads {
         thread.join().unwrap();
     }
-    assert_eq!(table.read(), Reading { timed: 1, untimed: 0, oldest: Some(10) });
+    assert_eq!(table.read(), Reading { count: 1, oldest: Some(10) });
     table.end(stalled);
     assert_eq!(table.read(), Reading::default());
     // An earlier search may have failed, but the end of `stalled` has cleared the hint.
     let _open = [40, 50].map(|start| table.begin(start, 0));
-    assert_eq!(table.read(), Reading { timed: 2, untimed: 0, oldest: Some(40) });
+    assert_eq!(table.read(), Reading { count: 2, oldest: Some(40) });
 }
 
 /// An operation begins in a table that was in use, while `readers` threads find the table empty.
 /// The main thread is one of them.
 fn waking(readers: usize) {
     let table = Arc::new(Table::new(1));
-    table.end(table.begin(10, 0));
+    table.end(table.begin(10, 0).unwrap());
     let spawn = |_| {
         let table = table.clone();
         thread::spawn(move || table.read())
     };
     let threads: Vec<_> = (1..readers).map(spawn).collect();
     let shared = table.clone();
-    let writer = thread::spawn(move || (shared.is_idle(), shared.begin(20, 0), shared.read()));
+    let writer =
+        thread::spawn(move || (shared.is_idle(), shared.begin(20, 0).unwrap(), shared.read()));
     table.read();
     let (was_idle, ticket, reading) = writer.join().unwrap();
     assert_reachable("the table becomes idle first", was_idle);
@@ -80,7 +81,7 @@ fn waking(readers: usize) {
 // Each entry has the name of the test, the maximum number of preemptions, and the model.
 models! {
     competing_operations_get_different_slots: 3, competing(2);
-    a_full_table_still_counts_every_operation: 3, competing(1);
+    a_full_table_refuses_an_operation: 3, competing(1);
     a_stalled_operation_stays_the_oldest: 3, stalled();
     an_operation_that_begins_during_a_check_is_counted: 4, waking(1);
     two_checks_do_not_hide_an_operation: 3, waking(2);

@@ -14,10 +14,8 @@ use std::time::Duration;
 use tachometer_engine::{Collector, Operations};
 use tachometer_support::sync::Mutex;
 
-/// The maximum number of simultaneous operations of one kind whose age is tracked. Further
-/// operations are counted but not timed. They started after the timed ones, so the age of the
-/// oldest timed operation still reveals a stall.
-const MAX_TIMED_OPERATIONS: u16 = 32;
+/// The number of simultaneous operations of one kind that need no further allocation.
+const CAPACITY: u16 = 32;
 
 /// The count and the oldest age for a kind of operation of which none is in progress.
 const NOTHING: (usize, Duration) = (0, Duration::ZERO);
@@ -124,8 +122,7 @@ impl NodeOperations {
     /// Returns the tracker of a registered kind. All nodes in one registry scope share it.
     pub fn tracker(&self, name: &str) -> &Operations {
         let kind = self.kinds.names.iter().position(|it| *it == name).expect("a registered kind");
-        self.kinds.scope.trackers[kind]
-            .get_or_init(|| Operations::with_capacity(MAX_TIMED_OPERATIONS))
+        self.kinds.scope.trackers[kind].get_or_init(|| Operations::with_capacity(CAPACITY))
     }
 
     /// Reports the operations of `timeline` for as long as it exists.

@@ -1,15 +1,15 @@
 //! Tracks operations while they are in progress. The lock-free table of their start times is in
 //! [`tachometer_kernel::operations`].
 
-use crate::logging::{Level, log_message};
 use crate::registry::attached::shared;
 use crate::registry::collectors::add_weak_collector;
 use crate::time::clock;
 use crate::{Error, Gauge, Registry, Unit};
+use once_cell::race::OnceBox;
 use std::cell::Cell;
 use std::mem;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::sync::{Arc, Once};
 use std::time::Duration;
 use tachometer_kernel::operations::{Table, Ticket};
 use tachometer_kernel::refs::{Owner, Ref};
@@ -39,51 +39,77 @@ use tachometer_kernel::sync::reentrancy::Busy;
 /// ```
 ///
 /// Starting an operation reads the clock and makes one compare-and-swap, and ending it is one
-/// store. Neither locks or allocates. Reading an idle tracker takes constant time. Clones track the
+/// store. Within the capacity, neither locks or allocates. Reading an idle tracker takes constant time. Clones track the
 /// same operations.
 ///
 /// # Capacity
 ///
-/// The capacity is the number of simultaneous operations whose age is known. It is rounded up to a
-/// power of two, and each unit of capacity takes 8 bytes. Further operations are counted but have
-/// no age, so the reported age of the oldest operation can be too low. A registered tracker logs a
-/// warning the first time that a snapshot finds such an operation. Threads write separate cache
-/// lines if the capacity is at least 64 and well above the number of operations. With more than four
-/// threads, that holds only while each has one operation, and needs a capacity of 16 per thread.
+/// The capacity is the number of simultaneous operations that the tracker has room for at first. It is
+/// rounded up to a power of two, and each unit of capacity takes 8 bytes. An operation that finds no
+/// room allocates eight times as much, which the tracker keeps.
+///
+/// Threads write separate cache lines if the capacity is at least 64 and well above the number of
+/// operations. With more than four threads, that holds only while each has one operation, and needs a
+/// capacity of 16 per thread.
 #[derive(Clone)]
-pub struct Operations(Arc<Owner<Table>>);
+pub struct Operations(Arc<Tables>);
+
+/// The factor by which each table of a tracker is larger than the previous one.
+const GROWTH: usize = 8;
+
+/// A table, and the larger ones for the operations that find it full.
+struct Tables {
+    first: Owner<Table>,
+    larger: OnceBox<Tables>,
+}
+
+impl Tables {
+    fn new(capacity: usize) -> Tables {
+        let first = Owner::registered(Table::new(capacity), reset_in_children);
+        Tables { first, larger: OnceBox::new() }
+    }
+
+    #[inline]
+    fn iter(&self) -> impl Iterator<Item = &Table> {
+        std::iter::successors(Some(self), |it| it.larger.get()).map(|it| &*it.first)
+    }
+
+    #[inline]
+    fn begin(&self, start: u64) -> (&Owner<Table>, Option<Ticket>) {
+        match self.first.begin(start, preferred_entry(self.first.capacity())) {
+            None => self.begin_in_larger(start),
+            ticket => (&self.first, ticket),
+        }
+    }
+
+    /// There is no ticket if the thread is inside the engine and would have to allocate. The
+    /// operation may then be an allocation itself.
+    #[cold]
+    #[inline(never)]
+    fn begin_in_larger(&self, start: u64) -> (&Owner<Table>, Option<Ticket>) {
+        let create = || {
+            let _busy = Busy::begin().ok_or(())?;
+            Ok(Box::new(Tables::new(self.first.capacity() * GROWTH)))
+        };
+        match self.larger.get_or_try_init(create) {
+            Ok(larger) => larger.begin(start),
+            Err(()) => (&self.first, None),
+        }
+    }
+}
 
 /// A tracker and the gauges that export it.
 struct ExportedTracker {
-    name: String,
     operations: Operations,
     count: Gauge,
     oldest_age: Gauge,
-    /// Ensures that the warning about an exceeded capacity is logged only once.
-    warning: Once,
 }
 
 impl ExportedTracker {
     #[inline]
     fn update_gauges(&self) {
-        let reading = self.operations.0.read();
-        let capacity = self.operations.0.capacity();
-        let untimed = reading.untimed;
-        self.count.set((reading.timed + untimed) as f64);
+        self.count.set(self.operations.count() as f64);
         self.oldest_age.set(self.operations.oldest_age().as_secs_f64());
-        // An operation that started while the table was full is untimed: its age is unknown. It
-        // stays untimed even after the count drops below the capacity.
-        if untimed > 0 {
-            let _no_fork = Busy::enter();
-            self.warning.call_once(|| {
-                let message = format!(
-                    "{} has had more than {capacity} operations in progress, so the age of {untimed} is unknown; \
-                     raise the capacity in `Operations::register`",
-                    self.name
-                );
-                log_message(Level::Warn, message);
-            });
-        }
     }
 }
 
@@ -92,8 +118,7 @@ impl Operations {
     /// [`oldest_age`](Self::oldest_age), for example to set the gauges of a bundle [before
     /// snapshots](Registry::before_snapshots).
     pub fn with_capacity(capacity: u16) -> Operations {
-        let table = Owner::registered(Table::new(capacity.into()), reset_in_children);
-        Operations(Arc::new(table))
+        Operations(Arc::new(Tables::new(capacity.into())))
     }
 
     /// Creates a tracker that is exported as the gauges `{name}_in_progress` and
@@ -118,9 +143,7 @@ impl Operations {
         let oldest_age = oldest_age.unit(Unit::Seconds).gauge()?;
         let (exported, _) = shared(registry, name, |registry| {
             let operations = Operations::with_capacity(capacity);
-            let (name, warning) = (name.to_owned(), Once::new());
-            let exported =
-                Arc::new(ExportedTracker { name, operations, count, oldest_age, warning });
+            let exported = Arc::new(ExportedTracker { operations, count, oldest_age });
             add_weak_collector(registry, &exported, ExportedTracker::update_gauges);
             exported
         });
@@ -131,27 +154,27 @@ impl Operations {
     #[inline]
     pub fn start(&self) -> Operation<'_> {
         let start = clock::ticks();
-        let ticket = self.0.begin(start, preferred_entry(self.0.capacity()));
-        Operation { table: TableRef::Borrowed(&self.0), ticket: Some(ticket), start }
+        let (table, ticket) = self.0.begin(start);
+        Operation { table: TableRef::Borrowed(table), ticket, start }
     }
 
     /// Returns the number of operations in progress.
     #[inline]
     pub fn count(&self) -> usize {
-        let reading = self.0.read();
-        reading.timed + reading.untimed
+        self.0.iter().map(|table| table.read().count).sum()
     }
 
     /// Returns the age of the oldest operation in progress, or zero if there is none.
     #[inline]
     pub fn oldest_age(&self) -> Duration {
-        if self.0.is_idle() {
+        if self.0.iter().all(Table::is_idle) {
             return Duration::ZERO;
         }
         // Read the clock before the table. Otherwise an operation could end between the two reads,
         // and its reported age would exceed its real duration.
         let now = clock::ticks();
-        Duration::from_nanos(self.0.read().oldest.map_or(0, |start| clock::ns_between(start, now)))
+        let oldest = self.0.iter().filter_map(|table| table.read().oldest).min();
+        Duration::from_nanos(oldest.map_or(0, |start| clock::ns_between(start, now)))
     }
 }
 
@@ -192,7 +215,8 @@ enum TableRef<'a> {
 #[must_use = "an operation that is dropped immediately is never seen in progress"]
 pub struct Operation<'a> {
     table: TableRef<'a>,
-    /// Identifies the operation in the table. `None` after `into_owned` has moved the ticket out.
+    /// Identifies the operation in the table. `None` if it has no entry there, or after `into_owned`
+    /// has moved the ticket out.
     ticket: Option<Ticket>,
     /// The start time, in clock ticks.
     start: u64,

@@ -7,7 +7,7 @@ use std::thread;
 use std::time::Duration;
 use tachometer::{ManualClock, Operations, Registry, Stamp};
 use test_support::counting::allocations;
-use test_support::process::isolated_stderr;
+use test_support::random::Random;
 use test_support::{manual_engine_with_clock, run_isolated};
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -40,38 +40,22 @@ fn a_snapshot_has_the_count_and_the_oldest_age() {
 }
 
 #[test]
-fn operations_beyond_the_capacity_are_counted_and_logged_once() {
-    let errors = isolated_stderr(|| {
-        let registry = Registry::new();
-        let engine = test_support::manual_engine(&registry);
-        let writes = Operations::register(&registry, "writes", "Writes.", 2).unwrap();
-        let open: Vec<_> = (0..5).map(|_| writes.start()).collect();
-        for _ in 0..2 {
-            assert_eq!(engine.refresh().gauge("writes_in_progress"), Ok(5.0));
+fn the_count_and_the_oldest_age_are_right_beyond_the_capacity() {
+    let (writes, clock) = (Operations::with_capacity(2), ManualClock::at(Duration::ZERO));
+    let (mut open, mut random) = (Vec::new(), Random::new(1));
+    clock.drive_timers(|| {
+        for step in 0..3_000 {
+            // The number of operations rises to several hundred, and then falls.
+            if random.below(100) < if step < 1_000 { 70 } else { 35 } {
+                open.push((step, writes.start().into_owned()));
+            } else if !open.is_empty() {
+                drop(open.remove(random.below(open.len() as u64) as usize));
+            }
+            let age = open.first().map_or(Duration::ZERO, |(start, _)| (step - start) * SECOND);
+            assert_eq!((writes.count(), writes.oldest_age()), (open.len(), age), "step {step}");
+            clock.advance(SECOND);
         }
-        drop(open);
-        assert_eq!(engine.refresh().gauge("writes_in_progress"), Ok(0.0));
     });
-    if let Some(errors) = errors {
-        assert_eq!(errors.matches("so the age of 3 is unknown").count(), 1, "{errors}");
-    }
-}
-
-#[test]
-fn an_operation_beyond_the_capacity_is_logged_even_if_the_earlier_ones_have_ended() {
-    let errors = isolated_stderr(|| {
-        let registry = Registry::new();
-        let writes = Operations::register(&registry, "writes", "Writes.", 2).unwrap();
-        let [first, second, _hung] = [(); 3].map(|()| writes.start());
-        drop((first, second));
-        assert_eq!(
-            test_support::manual_engine(&registry).refresh().gauge("writes_in_progress"),
-            Ok(1.0)
-        );
-    });
-    if let Some(errors) = errors {
-        assert!(errors.contains("writes has had more than 2 operations in progress"), "{errors}");
-    }
 }
 
 #[test]
@@ -88,13 +72,13 @@ fn a_cancelled_future_ends_its_operation() {
 }
 
 #[test]
-fn an_operation_does_not_allocate() {
+fn an_operation_does_not_allocate_once_there_is_room() {
     let writes = Operations::with_capacity(2);
-    drop(writes.start());
+    drop([(); 3].map(|()| writes.start()));
     assert_eq!(allocations(|| drop([(); 3].map(|()| writes.start().into_owned()))), 0);
 }
 
-/// One operation hangs, while three threads start more operations than can be tracked.
+/// One operation hangs, while three threads start more operations than the first table holds.
 #[test]
 fn a_hung_operation_is_in_every_reading_under_contention() {
     let (writes, is_done, begin) =
