@@ -11,7 +11,9 @@ use crate::thresholds::FAILED_SHARE;
 use std::time::Duration;
 use tachometer_engine::declare::{Alert, Series, Severity};
 
-pub use crate::raft::clients::{LATE_REQUESTS, groups_and_canaries, portable_late_rules};
+pub use crate::raft::clients::{
+    CLIENT_ALERTS, LATE_REQUESTS, groups_and_canaries, portable_late_rules,
+};
 pub use crate::raft::counts::{
     PROMOTED_REPLICAS, raft_group_bundles, requests_elsewhere, unserved_groups,
 };
@@ -21,7 +23,7 @@ pub use crate::raft::counts::{
 /// good ones from before it.
 pub const OUTAGE_SHARE: f64 = 0.5;
 /// A service warns if over this share of the requests of the last minute suffer.
-const WARNING_SHARE: f64 = 0.01;
+pub(crate) const WARNING_SHARE: f64 = 0.01;
 
 /// Up to this many cancellations in a window never count as suffering.
 const FEW_CANCELLED: u32 = 5;

@@ -115,8 +115,10 @@ pub fn survey(
     doubts.extend(unchecked::missing_requests(roster, evidence.limits.request, run)?);
     let (mut unserved, mut canaries) = (HashMap::new(), Vec::new());
     for (labels, share) in served::unserved(evidence, run)? {
+        // A group's share of late requests may have been rounded down.
+        let bound = if share < 1.0 && labels.get("canary").is_none() { "at least " } else { "" };
         let share = percent(share);
-        let text = format!("Of the requests of {labels}, {share} fail, are late or hang.");
+        let text = format!("Of the requests of {labels}, {bound}{share} fail, are late or hang.");
         // Report a canary separately, because it can fail for a reason outside its group. Requests
         // that are summed over several groups match no replica that could be diagnosed, so they are
         // only listed as a reason to doubt the cluster's health.

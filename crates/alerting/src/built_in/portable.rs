@@ -1,7 +1,7 @@
 //! Adapts the built-in rules to a server that may not be Prometheus.
 
 use crate::rules::{Rule, RuleFile};
-use tachometer_catalogue::served::{LATE_REQUESTS, portable_late_rules};
+use tachometer_catalogue::served::{CLIENT_ALERTS, LATE_REQUESTS, portable_late_rules};
 use tachometer_query::Query;
 
 /// Replaces the functions for native histograms, which VictoriaMetrics lacks. The rules must still be as their
@@ -14,6 +14,11 @@ pub fn make_portable(files: &mut [RuleFile]) {
                 Rule::recording(name.to_owned(), query)
             });
             group.rules.splice(index..=index, portable);
+            // The portable rules may round the share with which the description begins down.
+            for alert in group.rules.iter_mut().filter(|rule| CLIENT_ALERTS.contains(&rule.name()))
+            {
+                alert.prefix_description("{{ if lt $value 1.0 }}At least {{ end }}");
+            }
         }
     }
 }

@@ -173,6 +173,14 @@ impl Rule {
         }
     }
 
+    /// Puts the template `prefix` before the description of a built-in alert.
+    pub(crate) fn prefix_description(&mut self, prefix: &str) {
+        for (_, template) in self.annotations.iter_mut().filter(|(name, _)| name == "description") {
+            let text = format!("{prefix}{}", template.text());
+            *template = Template::parse(&text).expect("both templates are valid");
+        }
+    }
+
     /// Returns the labels that all series produced by the rule have in common.
     pub(crate) fn common_labels(&self) -> Labels {
         if self.is_alert {

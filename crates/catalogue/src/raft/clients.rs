@@ -3,8 +3,13 @@
 
 use super::counts::ELSEWHERE;
 use crate::labels::ALERT_LABELS;
-use crate::served::{Cancelled, Hanging, Late, RequestSeries, Service, description};
-use crate::thresholds::DEFAULT_LATENCY;
+use crate::served::{
+    Cancelled, Hanging, Late, OUTAGE_SHARE, RequestSeries, Service, WARNING_SHARE, description,
+};
+use crate::thresholds::{DEFAULT_LATENCY, FAILED_SHARE};
+
+/// The page and the warning for the clients of a Raft group.
+pub const CLIENT_ALERTS: [&str; 2] = ["RaftClientsUnserved", "RaftClientsDegraded"];
 
 /// The recording rule that counts each node's late requests.
 pub const LATE_REQUESTS: &str = "raft:requests_late:increase15s";
@@ -15,8 +20,14 @@ const LATE_TIMED_WRITES: &str = "raft:timed_writes_late:increase15s";
 const DURATIONS: &str = "raft_request_duration_seconds";
 const WRITE_DURATIONS: &str = "raft_write_duration_seconds";
 
-/// The shares of late requests that [`portable_late_values`] tells apart in a native histogram.
-const SHARES: [f64; 6] = [0.99, 0.6, 0.3, 0.15, 0.06, 0.02];
+/// The shares of late requests that [`portable_late_values`] tells apart in a native histogram, in
+/// falling order. Each threshold of the alerts is one of them. The others keep the rounding within a
+/// factor of two, which matters where the share is added to failures or to that of another node.
+/// A further share would exceed the size limit of a rule.
+const SHARES: [f64; 9] =
+    [0.99, OUTAGE_SHARE, 0.3, 0.15, FAILED_SHARE, 0.06, 0.03, 0.02, WARNING_SHARE];
+/// This is added to each of the [`SHARES`], because an alert needs more than its threshold.
+const MARGIN: f64 = 1e-6;
 
 pub(crate) fn service() -> Service {
     Service {
@@ -43,8 +54,8 @@ pub(crate) fn service() -> Service {
             }),
         },
         elsewhere: Some(ELSEWHERE),
-        page: ("RaftClientsUnserved", "Clients are not served"),
-        warning: ("RaftClientsDegraded", "Some clients are not served"),
+        page: (CLIENT_ALERTS[0], "Clients are not served"),
+        warning: (CLIENT_ALERTS[1], "Some clients are not served"),
         component: "consensus",
         description: description!(
             "raft:requests",
@@ -106,9 +117,10 @@ fn portable_late_requests(window: &str) -> String {
 /// Classic buckets still give the exact count. For a native histogram, the query can only test
 /// whether a given share is late, so it rounds the share down to one of the `SHARES`.
 fn portable_late_values(histogram: &str, counters: &str, window: &str) -> String {
-    let shares = SHARES.map(|share| {
+    debug_assert!(SHARES.is_sorted_by(|a, b| a > b));
+    let shares = SHARES.map(|share| share + MARGIN).map(|share| {
         format!(
-            "{share} * sgn(histogram_quantile({:.2}, rate({histogram}[{window}])) > {DEFAULT_LATENCY})",
+            "{share:.6} * sgn(histogram_quantile({:.6}, rate({histogram}[{window}])) > {DEFAULT_LATENCY})",
             1.0 - share
         )
     });

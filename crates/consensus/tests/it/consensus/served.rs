@@ -105,6 +105,32 @@ fn the_alert_says_which_share_of_which_operation_suffers_and_how() {
 
 #[test]
 #[ignore = "slow"]
+fn the_portable_rule_decides_each_threshold_as_the_exact_one_does() {
+    run_isolated(|| {
+        for late in [1, 3, 19, 21, 99, 101] {
+            let [exact, portable] = [false, true].map(|is_portable| {
+                let mut files = shipped();
+                if is_portable {
+                    make_portable(&mut files);
+                }
+                // After so many good requests, only `OUTAGE_SHARE` can page early.
+                let fired = run(files, |clients| match clients.second {
+                    0..30 if late > 50 => clients.write(3_000, Reply::Served, 0),
+                    _ => {
+                        clients.write(200 - late, Reply::Served, 0);
+                        clients.write(late, Reply::Served, 1);
+                    }
+                });
+                Vec::from_iter(fired.into_iter().map(|(name, it)| (name, it.seconds[0] < 60)))
+            });
+            assert_eq!(exact.is_empty(), late == 1);
+            assert_eq!(portable, exact, "{late} of 200");
+        }
+    });
+}
+
+#[test]
+#[ignore = "slow"]
 fn the_portable_rule_rounds_the_late_share_of_a_native_histogram_down() {
     run_isolated(|| {
         let mut files = shipped();
@@ -114,7 +140,7 @@ fn the_portable_rule_rounds_the_late_share_of_a_native_histogram_down() {
             clients.write(60, Reply::Served, 1);
             clients.write(40, Reply::Served, 2);
         });
-        assert_eq!(sentences(&fired), [(PAGE, "30% of the recent writes were late.")]);
+        assert_eq!(sentences(&fired), [(PAGE, "At least 30% of the recent writes were late.")]);
     });
 }
 
@@ -243,5 +269,5 @@ fn the_manual_prints_the_whole_rule_and_it_is_short() {
     make_portable(&mut files);
     let selectors =
         of_clients(&files[0]).into_iter().map(|(_, text, ..)| text.matches("raft").count());
-    assert!(selectors.sum::<usize>() <= 30);
+    assert!(selectors.sum::<usize>() <= 36);
 }
