@@ -11,7 +11,8 @@ const JUDGES_VIEWS: &str = "hotstuff_stalled_seconds";
 ///
 /// The block time is estimated from the number of samples that show commits, not from the number of
 /// blocks, so that catching up does not look like a fast chain. The alert reads its own `ALERTS`
-/// series, so that it keeps firing after the last commit has left the ranges.
+/// series, so that it keeps firing after the last commit has left the ranges. A pending alert
+/// counts too: the stall is then proven and goes on, but its range may match for one evaluation only.
 pub(super) fn stalled_commits() -> String {
     let blocks = "hotstuff_blocks_committed_total";
     let changes = |seconds: u32| format!("changes({blocks}[{seconds}s])");

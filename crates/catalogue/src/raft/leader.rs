@@ -62,7 +62,8 @@ fn rarely_served() -> String {
          {unless_learner}) \
          > max {nodes} (max_over_time(raft_cluster_size[1m]) > 0) \
          or {VISIBLY_SERVED} \
-         and ignoring ({ALERT_LABELS}) last_over_time(ALERTS{{alertname=\"RaftOftenUnavailable\"}}[20s]) \
+         and ignoring ({ALERT_LABELS}) \
+         last_over_time(ALERTS{{alertname=\"RaftOftenUnavailable\", alertstate=\"firing\"}}[20s]) \
          or {INTERRUPTED}"
     )
 }

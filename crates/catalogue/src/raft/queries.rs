@@ -140,7 +140,8 @@ pub(super) fn logs_lost() -> String {
         "raft:node_without_log:info and ignoring ({ALERT_LABELS}, {nodes}) \
          ((count without ({nodes}) (max_over_time(raft_member[10m]) == 1) > 1 unless raft:spare_nodes:count \
          or max without ({nodes}) (max_over_time(raft_cluster_size[10m]) and max_over_time(raft_member[10m]) == 1) == 1) \
-         unless raft:group_members_hidden:info or last_over_time(ALERTS{{alertname=\"RaftLogsLost\"}}[10m]))"
+         unless raft:group_members_hidden:info \
+         or last_over_time(ALERTS{{alertname=\"RaftLogsLost\", alertstate=\"firing\"}}[10m]))"
     )
 }
 

@@ -69,6 +69,13 @@ scenarios! {
         {"raft_current_term{instance=\"a\"}" "4x10 0x190"} {"raft_last_log_index{instance=\"a\"}" "0x200"} {"raft_running{instance=\"a\"}" "1x200"}
         / {"raft_member{instance=\"a\"}" "0x200"} {"raft_member{instance=\"b\"}" "0x200"} {"raft_current_term{instance=\"a\"}" "0x200"}
         {"raft_last_log_index{instance=\"a\"}" "0x200"} {"raft_running{instance=\"a\"}" "1x200"};
+    // `b` is a spare. In the second case, `c` is no member for one sample only, and is then out of sight.
+    "RaftLogsLost": {"raft_member{instance=\"a\"}" "1x100 stale"} {"raft_member{instance=\"c\"}" "1x100 0x100"}
+        {"raft_member{instance=\"b\"}" "0x200"} {"raft_cluster_size{instance=\"a\"}" "3x100 stale"}
+        {"raft_current_term{instance=\"b\"}" "0x200"} {"raft_last_log_index{instance=\"b\"}" "0x200"} {"raft_running{instance=\"b\"}" "1x200"}
+        / {"raft_member{instance=\"a\"}" "1x100 stale"} {"raft_member{instance=\"c\"}" "1x100 0 stale"}
+        {"raft_member{instance=\"b\"}" "0x200"} {"raft_cluster_size{instance=\"a\"}" "3x100 stale"}
+        {"raft_current_term{instance=\"b\"}" "0x200"} {"raft_last_log_index{instance=\"b\"}" "0x200"} {"raft_running{instance=\"b\"}" "1x200"};
     "RaftNodeIsolated": {"raft_quorum_absent_seconds{instance=\"a\"}" "0+5x200"} {"raft_serving{instance=\"b\"}" "1x200"}
         / {"raft_quorum_absent_seconds{instance=\"a\"}" "0+5x200"} {"raft_serving{instance=\"b\",group=\"g\"}" "1x200"};
     "RaftWritesFailing": {"raft_proposals_total{result=\"error\"}" "0+5x200"} {"raft_serving" "1x200"}
@@ -83,6 +90,12 @@ scenarios! {
         {"raft_serving{instance=\"b\"}" "1x200"} {"raft_serving_seconds_total{instance=\"b\"}" "5x200"};
     "RaftCommitsLost": {"raft_commit_index" "9000x100 1+1x100"} {"raft_last_log_index" "9000x100 1+1x100"} {"raft_serving" "1x200"}
         / {"raft_commit_index" "9000x100 1+1x100"} {"raft_last_log_index" "9000x200"} {"raft_serving" "1x200"};
+    // In the second case, `a` has died, but its pushed samples linger. The follower `c` is wiped, and
+    // the true leader `b` does not serve for two samples, so that `a` seems to lead alone.
+    "RaftCommitsLost": {"raft_commit_index" "9000x100 8000x100"} {"raft_serving" "1x200"}
+        / {"raft_commit_index{instance=\"a\"}" "1000x100"} {"raft_serving{instance=\"a\"}" "1x100"}
+        {"raft_commit_index{instance=\"b\"}" "1000x100 1100+100x100"} {"raft_serving{instance=\"b\"}" "0x100 1x29 0x1 1x70"}
+        {"raft_commit_index{instance=\"c\"}" "1000x100 1100+100x20 1x80"};
     "RaftClientsUnserved":
         {"raft_requests_total{instance=\"a\",operation=\"write\",result=\"ok\"}" "0+7x200"}
         {"raft_requests_total{instance=\"b\",operation=\"write\",result=\"error\"}" "0+3x200"}
