@@ -186,6 +186,14 @@ impl GroupFindings<'_> {
         self.unattributed.as_ref().filter(|_| replica.has_new_leader)
     }
 
+    /// Whether `leader`'s appends were measured to be fast, and every quorum needs a slow round trip.
+    fn has_fast_log_and_slow_quorum(&self, leader: &Replica) -> bool {
+        let Operations { median, slow, longest, .. } = leader.appends;
+        let limit = self.evidence.limits.round_trip;
+        let distant = leader.followers.values().filter(|it| it.round_trip > limit).count();
+        median > 0.0 && slow == 0.0 && longest == 0.0 && 2 * distant > leader.followers.len()
+    }
+
     fn explain_slow_writes(&self, leader: &Replica) -> Finding {
         if let Some(elections) = self.election_of(leader) {
             return elections.clone();
@@ -194,6 +202,9 @@ impl GroupFindings<'_> {
             // If the writes mostly waited in the queue, look for a long append or apply that held
             // them up, and use its stage. Writes behind it wait for as long as it lasts.
             stage @ (Some("waiting") | None) => leader.stall().or(stage),
+            // Appends of later entries count as `log_write` too. If the log is always busy, that
+            // stage therefore includes the wait for the followers.
+            Some("log_write") if self.has_fast_log_and_slow_quorum(leader) => Some("replication"),
             stage => stage,
         };
         let slow_turns = self.slow_turns(leader);

@@ -1,6 +1,7 @@
 //! A loop that is slow, silent or idle.
 
 use super::Lab;
+use std::collections::VecDeque;
 use std::time::Duration;
 use tachometer::catalogue::raft::Rpc;
 use tachometer::facade::consensus::{Probe, Role};
@@ -45,6 +46,42 @@ fn a_loop_that_is_slow_in_every_turn_for_an_unreported_reason_blames_no_follower
                 lab.assert_fired(&[]);
             });
         }
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_log_that_is_busy_but_fast_is_not_blamed_for_distant_followers() {
+    run_isolated(|| {
+        Lab::run(|lab| {
+            let mut node = lab.leader(&Probe::register(&lab.registry).unwrap());
+            let mut in_flight = VecDeque::new();
+            // Each append takes 10 ms, and the followers respond 40 appends later.
+            for index in 1..6_000 {
+                if index % 10 == 0 {
+                    node.tick();
+                }
+                node.proposed(index..index + 1, Duration::ZERO);
+                in_flight.push_back([2, 3].map(|it| (it, node.sent(it, Rpc::AppendEntries, 10))));
+                node.append_began(index..index + 1, 10);
+                lab.wait(10);
+                node.append_ended();
+                if index >= 40 {
+                    let index = index - 39;
+                    for (peer, request) in in_flight.pop_front().unwrap() {
+                        node.accepted(peer, Some(request), index);
+                    }
+                    node.committed(index);
+                    node.apply_began(index..index + 1);
+                    node.apply_ended(index);
+                }
+            }
+            assert!(lab.fired.contains("RaftWritesSlow"));
+            assert!(!lab.diagnoses.contains("1 disk"), "{:?}", lab.diagnoses);
+            let [fault] = &lab.survey().faults[..] else { panic!("{:?}", lab.survey()) };
+            let text = fault.diagnosis().text;
+            assert!(text.starts_with("Node 1 has trouble reaching nodes 2, 3"), "{text}");
+        });
     });
 }
 
