@@ -52,6 +52,8 @@ const FOLLOWED: &str = "raft:group_leader_unpromoted:info";
 /// A group that its leader has promoted gets none, although followers may serve some of its
 /// requests. All other groups' requests would hide even an outage of that group.
 pub(super) const ELSEWHERE: &str = "raft:group_requests_elsewhere:increase15s";
+/// The part of [`ELSEWHERE`] for the shared series. A single rule would exceed the size limit.
+const OF_INCOMPLETE: &str = "raft:group_requests_promoted:increase15s";
 /// When each `member` was last seen to share a group with each `peer`, itself included.
 const LISTED: &str = "raft:groups_peer_listed:timestamp_seconds";
 /// When each member was last seen with a group.
@@ -97,6 +99,7 @@ impl RecordsCounts for Series {
         // such as that of `PARTIAL`, a page after a start would wait for it to fill.
         let [followed_lately, incomplete_lately] =
             [FOLLOWED, INCOMPLETE].map(|series| format!("last_over_time({series}[15s])"));
+        let [of_groups, of_shared] = elsewhere(&followed_lately, &incomplete_lately, &nodes, "15s");
         // `topk` picks one ID for each node. A node with several IDs would otherwise make the join
         // fail, and with it the rule for all other nodes.
         let listed = format!(
@@ -124,7 +127,8 @@ impl RecordsCounts for Series {
             .step(PARTIAL, partial)
             .step(INTERRUPTED, interrupted)
             .step(FOLLOWED, followed(SERVED, PROMOTED, &nodes))
-            .step(ELSEWHERE, elsewhere(&followed_lately, &incomplete_lately, &nodes, "15s"))
+            .step(OF_INCOMPLETE, of_shared)
+            .step(ELSEWHERE, format!("{of_groups} or {OF_INCOMPLETE}"))
             .step(LISTED, listed)
             .step(SEEN, format!("max without (peer) ({LISTED})"))
             .step(FEWEST_VOTERS, fewest_voters)
@@ -178,9 +182,10 @@ fn followed(served: &str, promoted: &str, nodes: &str) -> String {
     )
 }
 
-/// Returns the expression of [`ELSEWHERE`] for `window`. `followed` and `incomplete` must cover
-/// that whole window, because requests stay in it after their group is promoted.
-fn elsewhere(followed: &str, incomplete: &str, nodes: &str, window: &str) -> String {
+/// Returns the two parts of [`ELSEWHERE`] for `window`: that for the groups, and that for the shared
+/// series. `followed` and `incomplete` must cover the whole window, because requests stay in it
+/// after their group is promoted.
+fn elsewhere(followed: &str, incomplete: &str, nodes: &str, window: &str) -> [String; 2] {
     let of_groups = format!(
         "sum without (result, {nodes}) (0 * {followed} \
          * ignoring (operation, result) group_right () raft_requests_total) \
@@ -191,10 +196,11 @@ fn elsewhere(followed: &str, incomplete: &str, nodes: &str, window: &str) -> Str
         "sum without (group) (0 * {incomplete} + ignoring (operation) group_right () sum without (result, {nodes}) \
          (increase(raft_requests_total{{remainder=\"\", result=~\"ok|cancelled\"}}[{window}])))"
     );
-    format!(
-        "{of_groups} or label_replace(label_replace({of_incomplete}, \
+    let of_shared = format!(
+        "label_replace(label_replace({of_incomplete}, \
          \"group\", \"{OTHER_GROUPS}\", \"\", \"\"), \"remainder\", \"true\", \"\", \"\")"
-    )
+    );
+    [of_groups, of_shared]
 }
 
 /// Returns PromQL for the requests of the last `seconds` that may be a group's own, although they
@@ -208,7 +214,7 @@ pub fn requests_elsewhere(nodes: &str, seconds: u64) -> String {
     let [unserved, unmissed] =
         [unserved_groups(nodes), unmissed(nodes)].map(|it| format!("({it})"));
     let followed = followed(&served(promoted, &unserved, &unmissed), promoted, nodes);
-    elsewhere(&lately(followed), &lately(incomplete(promoted, nodes)), nodes, &window)
+    elsewhere(&lately(followed), &lately(incomplete(promoted, nodes)), nodes, &window).join(" or ")
 }
 
 /// Selects the `series` in each node's last sample. Remote write can end a dead node's series one
