@@ -121,7 +121,8 @@ fn the_portable_rule_decides_each_threshold_as_the_exact_one_does() {
                         clients.write(late, Reply::Served, 1);
                     }
                 });
-                Vec::from_iter(fired.into_iter().map(|(name, it)| (name, it.seconds[0] < 60)))
+                let is_outage = |fired: &Fired| late > 50 && fired.seconds[0] < 60;
+                Vec::from_iter(fired.into_iter().map(|(name, fired)| (name, is_outage(&fired))))
             });
             assert_eq!(exact.is_empty(), late == 1);
             assert_eq!(portable, exact, "{late} of 200");
