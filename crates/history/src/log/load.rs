@@ -87,6 +87,16 @@ impl SegmentReader {
         });
         last_time
     }
+
+    /// Returns the size of the first row, which has the names of all series.
+    pub(super) fn find_first_row_bytes(&self) -> Option<u64> {
+        let mut bytes = None;
+        SegmentReader::reopen(&self.path).ok()?.scan(|payload| {
+            bytes = Some(payload.len() as u64);
+            Err("one row is enough")
+        });
+        bytes
+    }
 }
 
 impl<R: Read> SegmentReader<R> {

@@ -54,7 +54,7 @@ impl Startup {
         Startup { owner, segments, report, writer }
     }
 
-    /// Starts to write the finest tier, unless the log has at most `small_bytes`.
+    /// Starts to write the finest tier, unless the log has at most `small_bytes` or the disk is full.
     pub(crate) fn start_writing(&mut self, small_bytes: u64) {
         // A run that continues has no end that `finish_killed_runs` could find.
         let is_new_run =
@@ -63,6 +63,13 @@ impl Startup {
             return;
         }
         let mut store = empty_store(&self.owner);
+        // Only loading shows which segments can be thinned. Making space for a new segment of each
+        // tier before then would delete the coarser tiers instead.
+        let row_bytes = self.newest_first(&store, 0).find_map(SegmentReader::find_first_row_bytes);
+        let needed_bytes = row_bytes.unwrap_or(0) * store.tiers().len() as u64;
+        if self.writer.bytes() + needed_bytes > self.writer.settings.disk_bytes {
+            return;
+        }
         let last_times = (0..store.tiers().len()).map(|tier| self.last_time(&store, tier));
         let Some(last_time) = last_times.flatten().max() else { return };
         Loader::new(&mut store).skip_rows_until(last_time);

@@ -177,7 +177,7 @@ impl Writer {
         self.tiers.iter().filter_map(|tier| tier.open.as_ref()).all(|(file, _)| file.is_synced())
     }
 
-    fn bytes(&self) -> u64 {
+    pub(super) fn bytes(&self) -> u64 {
         self.tiers.iter().flat_map(|tier| &tier.segments).map(|segment| segment.bytes).sum()
     }
 

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tachometer::rules::{AlertState, RuleFile, RuleSettings, Rules};
+use tachometer_engine::limits::LARGE_FAMILY_SERIES;
 use tachometer_engine::resources::{Claim, MemoryPart};
 use tachometer_engine::runtime::EngineExt as _;
 use tachometer_engine::{Counter, Engine, Gauge, Histogram, ManualClock, Registry};
@@ -30,6 +31,7 @@ struct Process {
     path: PathBuf,
     /// The second in which it started, which also serves as the ID of its registry.
     first_second: u64,
+    disk_bytes: u64,
     clock: ManualClock,
     engine: Engine,
     work: Counter,
@@ -40,11 +42,15 @@ struct Process {
 
 impl Process {
     fn start(path: &Path, first_second: u64) -> Process {
+        Process::with_tiers(path, first_second, &TIERS)
+    }
+
+    fn with_tiers(path: &Path, first_second: u64, tiers: &[(i64, i64)]) -> Process {
         let registry = Registry::new();
         let clock = ManualClock::at(Duration::from_secs(START + first_second));
         let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
         let claim = Claim::new(MemoryPart::History, MAX_BYTES);
-        let history = History::detached(Store::new(&TIERS, MAX_BYTES), claim);
+        let history = History::detached(Store::new(tiers, MAX_BYTES), claim);
         let start = StartState {
             now: engine.handle().now(),
             latest: None,
@@ -60,6 +66,7 @@ impl Process {
         Process {
             path: path.to_owned(),
             first_second,
+            disk_bytes: 64 << 20,
             clock,
             engine,
             work: registry.counter("work_total", "Work.").unwrap(),
@@ -71,8 +78,7 @@ impl Process {
 
     /// Records a process with a `level` of 9, and starts its successor.
     fn restarted(name: &str) -> Process {
-        let name = format!("tachometer-history-{name}-{}", std::process::id());
-        let path = std::env::temp_dir().join(name);
+        let path = temporary_path(name);
         let first = Process::start(&path, 0);
         let log = first.load();
         for _ in 0..STOP {
@@ -98,9 +104,9 @@ impl Process {
     fn log_settings(&self) -> LogSettings {
         LogSettings {
             path: self.path.clone(),
-            disk_bytes: 64 << 20,
+            disk_bytes: self.disk_bytes,
             registry_id: self.first_second,
-            queue: Arc::new(Queue::new(TIERS.len())),
+            queue: Arc::new(Queue::new(self.history.shared.owner.lock().tiers().len())),
         }
     }
 
@@ -149,10 +155,8 @@ impl Process {
             (window("work_total").increase().unwrap(), window("size").count().unwrap())
         };
         assert_eq!(check(), (2 * (steps + 6), steps + 6));
-        for entry in std::fs::read_dir(&copy).unwrap().map(Result::unwrap) {
-            if entry.file_name().to_string_lossy().ends_with("-1000ms.history") {
-                std::fs::remove_file(entry.path()).unwrap();
-            }
+        for segment in segments_of(&copy, 1_000) {
+            std::fs::remove_file(segment).unwrap();
         }
         // The last row of the coarse tier is the fourth of the next process.
         assert_eq!(check(), (2 * (steps + 4), steps + 4));
@@ -206,6 +210,19 @@ impl Process {
     fn remove_directory(self) {
         std::fs::remove_dir_all(&self.path).unwrap();
     }
+}
+
+fn temporary_path(name: &str) -> PathBuf {
+    std::env::temp_dir().join(format!("tachometer-history-{name}-{}", std::process::id()))
+}
+
+/// Returns the segments of the tier with this step, oldest first.
+fn segments_of(path: &Path, step_ms: i64) -> Vec<PathBuf> {
+    let paths = std::fs::read_dir(path).unwrap().map(|entry| entry.unwrap().path());
+    let suffix = format!("-{step_ms}ms.history");
+    let mut paths = Vec::from_iter(paths.filter(|it| it.to_string_lossy().ends_with(&suffix)));
+    paths.sort();
+    paths
 }
 
 fn to_ms(second: u64) -> i64 {
@@ -377,4 +394,94 @@ fn each_store_continues_the_files_of_the_one_that_wrote_first() {
         process.check_files(STOP + 22);
         process.remove_directory();
     }
+}
+
+#[test]
+fn every_tier_has_each_written_row_once_whenever_processes_are_killed() {
+    const TIERS: [(i64, i64); 3] = [(1_000, 400_000), (5_000, 3_600_000), (20_000, 7_200_000)];
+    for seed in 0..9_u64 {
+        let mut state = seed.wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        let mut below = |limit: u64| {
+            state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+            (state >> 33) % limit
+        };
+        let (path, tiers) = (temporary_path("kills"), &TIERS[..1 + seed as usize % 3]);
+        let (mut second, mut steps, mut story) = (1_000, 0, Vec::new());
+        for run in 0..7 {
+            // Some clocks are behind, and some processes have more tiers.
+            let start = if run > 0 && below(5) == 0 { run } else { second };
+            let process =
+                Process::with_tiers(&path, start, if below(5) == 0 { &TIERS } else { tiers });
+            let stage = if run == 0 { 3 } else { below(5) };
+            let mut counts = [(); 3].map(|()| [0, 1, 3, 12][below(4) as usize]);
+            counts[0] += u64::from(run == 0);
+            story.push((start, stage, counts));
+            process.steps(counts[0], 1.0);
+            let mut startup = process.start_writing();
+            if stage >= 1 {
+                startup.finish_killed_runs();
+            }
+            process.steps(counts[1], 1.0);
+            if stage == 2 || stage == 4 {
+                startup.load_recent(100);
+            }
+            let mut writer = if stage >= 3 { startup.load_all().unwrap() } else { startup.writer };
+            process.steps(counts[2], 1.0);
+            writer.catch_up();
+            let count: u64 = counts.iter().sum();
+            steps += count;
+            second += count + 1 + below(8);
+            if stage < 2 && count > 0 && below(3) == 0 {
+                // The kill tears the last row.
+                let last = segments_of(&path, 1_000).pop().unwrap();
+                let file = std::fs::OpenOptions::new().write(true).open(last).unwrap();
+                file.set_len(file.metadata().unwrap().len() - 2).unwrap();
+                steps -= 1;
+            }
+        }
+
+        // The first row of this process completes all tiers.
+        let last = Process::with_tiers(&path, second, tiers);
+        let log = last.load();
+        last.steps(1, 1.0);
+        drop(log);
+        for (index, &(step_ms, _)) in tiers.iter().enumerate() {
+            let written = History::builder().directory(&path).open().unwrap();
+            assert_eq!(written.damage(), [], "{seed}: {story:?}");
+            let window = |name| written.window(name, &[], Duration::from_secs(3_000)).unwrap();
+            let found = (window("work_total").increase().unwrap(), window("size").count().unwrap());
+            let steps = steps + u64::from(index == 0);
+            assert_eq!(found, (2 * steps, steps), "{seed}, {step_ms} ms: {story:?}");
+            segments_of(&path, step_ms).iter().for_each(|it| std::fs::remove_file(it).unwrap());
+        }
+        last.remove_directory();
+    }
+}
+
+#[test]
+fn early_rows_do_not_displace_old_rows_that_thinning_would_keep() {
+    let path = temporary_path("full");
+    let start = |second| {
+        let process = Process { disk_bytes: 512 << 10, ..Process::start(&path, second) };
+        let gauge = |key: usize| {
+            let metric = process.engine.registry().metric("large", "Large.");
+            metric.label("key", format!("{key:040}")).gauge().unwrap()
+        };
+        let large = Vec::from_iter((0..=LARGE_FAMILY_SERIES).map(gauge));
+        (process, large)
+    };
+    // Each process adds segments that begin with all names, so the disk is soon full.
+    for run in 0..8 {
+        let (process, _large) = start(10 * run);
+        process.steps(1, 1.0);
+        let mut writer = process.start_writing().load_all().unwrap();
+        process.steps(6, 1.0);
+        writer.catch_up();
+    }
+    segments_of(&path, 1_000).iter().for_each(|it| std::fs::remove_file(it).unwrap());
+    let written = History::builder().directory(&path).open().unwrap();
+    let work = written.window("work_total", &[], Duration::from_secs(3_000)).unwrap();
+    // The last row of the coarse tier is the fourth of the last process.
+    assert_eq!(work.increase(), Ok(2 * (7 * 7 + 4)));
+    std::fs::remove_dir_all(&path).unwrap();
 }
