@@ -8,7 +8,7 @@ use super::scrapes::{Scrapes, times_of};
 use super::window_cache::WindowCache;
 use crate::float_histogram::cumulative_delta;
 use crate::reading::{ContinuousRange, SeriesData};
-use crate::store::series::Series as StoredSeries;
+use crate::store::series::{ClockId, Series as StoredSeries};
 use crate::total::{HistogramTotal, Sum};
 use std::sync::{Arc, OnceLock};
 use tachometer_engine::columns::BucketDelta;
@@ -46,8 +46,13 @@ impl QuerySeries {
         scrapes: Option<Scrapes>,
         windows: &WindowCache,
     ) -> QuerySeries {
-        let has_zero_samples = scrapes.is_none() && series.has_zero_samples() && counts_from_zero();
-        let zeros = if has_zero_samples { data.zeros() } else { vec![] };
+        // A series from disk whose clock was inferred may have come from another process.
+        let is_own = scrapes.is_none() || series.clock != ClockId::UNKNOWN;
+        let has_zero_samples = is_own && series.has_zero_samples() && counts_from_zero();
+        let mut zeros = if has_zero_samples { data.zeros() } else { vec![] };
+        if let Some(scrapes) = &scrapes {
+            zeros = zeros.into_iter().filter_map(|zero| scrapes.move_zero(zero)).collect();
+        }
         let first_readings = if counts_from_zero() {
             FirstReadings::of(&data, scrapes.as_ref())
         } else {
@@ -82,6 +87,13 @@ impl QuerySeries {
             return;
         }
         let slices = &self.data.rows.slices;
+        let mut zeros = self.zeros(from_ms, to_ms).peekable();
+        let mut each = |time, total: &T| {
+            if let Some(zero) = zeros.next_if(|zero| *zero < time) {
+                each(zero, &T::default());
+            }
+            each(time, total);
+        };
         if let Some(scrapes) = &self.scrapes {
             let samples = scrapes.within(from_ms, to_ms);
             let Some(first) = samples.first() else { return };
@@ -94,12 +106,8 @@ impl QuerySeries {
             });
         }
         let first_slice = slices.partition_point(|slice| slice.last_time() < from_ms);
-        let mut zeros = self.zeros(from_ms, to_ms).peekable();
         self.data.for_each_cumulative(first_slice, add, |time, total| {
             if (from_ms..=to_ms).contains(&time) {
-                if let Some(zero) = zeros.next_if(|zero| *zero < time) {
-                    each(zero, &T::default());
-                }
                 each(time, total);
             }
         });
@@ -160,10 +168,14 @@ impl QuerySeries {
         let key = &self.data.key;
         let start = out.len();
         if !key.is_histogram() {
-            let mut time_of = times_of(scrapes.within(from_ms, to_ms));
+            let samples = scrapes.within(from_ms, to_ms);
+            let mut time_of = times_of(samples);
             self.data.for_each_scalar(|row_ms, value| {
                 out.extend(time_of(row_ms).zip(value.map(|bits| key.exported(bits))));
             });
+            if let Some(last) = samples.last() {
+                out.extend(self.zeros(from_ms, last.time).map(|zero| (zero, 0.0)));
+            }
         }
         out.extend(scrapes.stale_times(from_ms, to_ms).map(|time| (time, STALE)));
         out[start..].sort_by_key(|(time, _)| *time);
@@ -172,13 +184,18 @@ impl QuerySeries {
     /// [`Series::increase`] of a scraped histogram.
     fn scraped_increase(&self, scrapes: &Scrapes, from_ms: i64, to_ms: i64) -> Option<Increase> {
         let samples = scrapes.within(from_ms, to_ms);
-        let [first, .., last] = samples else { return None };
-        if self.data.continuous_ranges(first.row_ms - 1, last.row_ms).len() > 1 {
-            // The series was interrupted, for example by a failed scrape. Only the values show
-            // whether the target restarted meanwhile, so compare all samples.
+        let (first, last) = (samples.first()?, samples.last()?);
+        if self.zeros(from_ms, last.time).next().is_some()
+            || self.data.continuous_ranges(first.row_ms - 1, last.row_ms).len() > 1
+        {
+            // The series began, or was interrupted, for example by a failed scrape. Only the values
+            // show whether the target restarted meanwhile, so compare all samples.
             let mut all = Vec::new();
             self.histograms(from_ms, to_ms, &mut all);
             return Increase::of(&all);
+        }
+        if samples.len() < 2 {
+            return None;
         }
         let span_ms = to_ms.saturating_sub(from_ms);
         let delta = self.windows.increase(&self.data, span_ms, first.row_ms, last.row_ms);

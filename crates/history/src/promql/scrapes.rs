@@ -62,6 +62,8 @@ pub(super) struct ScrapedSample {
     pub(super) row_ms: i64,
     /// Whether the sample comes from a new scrape, as opposed to repeating an earlier value.
     is_scrape: bool,
+    /// The scrape time of the row before the sample's first, if that row has one.
+    previous_scrape: Option<i64>,
 }
 
 /// The samples and staleness markers of a scraped series, by time.
@@ -105,7 +107,7 @@ impl Scrapes {
             {
                 let time = scrapes.assign_time(new_scrape, row_ms);
                 let is_scrape = new_scrape.is_some();
-                scrapes.samples.push(ScrapedSample { time, row_ms, is_scrape });
+                scrapes.samples.push(ScrapedSample { time, row_ms, is_scrape, previous_scrape });
             } else if let Some(last) = scrapes.samples.last_mut() {
                 last.row_ms = row_ms;
             }
@@ -136,6 +138,16 @@ impl Scrapes {
     pub(super) fn within(&self, from_ms: i64, to_ms: i64) -> &[ScrapedSample] {
         let later = &self.samples[self.samples.partition_point(|sample| sample.time < from_ms)..];
         &later[..later.partition_point(|sample| sample.time <= to_ms)]
+    }
+
+    /// Moves a [zero sample](super::zeros) from just after a row to just after that row's scrape.
+    /// Returns `None` if there is no time for it between the samples.
+    pub(super) fn move_zero(&self, zero_ms: i64) -> Option<i64> {
+        let index = self.samples.partition_point(|sample| sample.row_ms <= zero_ms);
+        let next = self.samples.get(index)?;
+        let time = next.previous_scrape.map_or(zero_ms, |scrape| scrape.saturating_add(1));
+        let follows_last = self.samples[..index].last().is_none_or(|last| last.time < time);
+        (follows_last && time < next.time).then_some(time)
     }
 
     /// The times of the staleness markers in `from_ms..=to_ms`.

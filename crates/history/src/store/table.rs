@@ -298,7 +298,6 @@ impl SeriesTable {
                 // If the clock series did not fit in the store, its ID is `REFUSED`, which has the
                 // same value as `ClockId::NONE`.
                 series.clock = clock.map_or(ClockId::NONE, |id| ClockId(*id));
-                series.is_scraped |= clock.is_some();
             }
         }
     }

@@ -7,7 +7,8 @@ use tachometer::{
     Clock as _, Counter, Engine, FloatHistogram, Histogram, History, ManualClock, Registry,
 };
 use tachometer_engine::external::{
-    Collected, CollectedFamily, CollectedValue, ExternalValue, Origin, SeriesKey, Table,
+    Collected, CollectedFamily, CollectedValue, ExternalValue, Origin, SCRAPE_TIME, SeriesKey,
+    Table,
 };
 use tachometer_engine::{Buckets, Definition, Kind, Precision, Unit};
 use test_support::manual_engine_with_clock;
@@ -371,4 +372,39 @@ fn a_sum_that_is_negative_or_unknown_is_an_error() {
         history.window("score", &[], Duration::from_secs(5)).unwrap().sum().ok()
     };
     assert_eq!([2.0, -3.0, f64::NAN, 2.0].map(sum_after), [Some(2_000_000_000), None, None, None]);
+}
+
+#[test]
+fn a_collected_series_with_its_own_clock_counts_from_the_previous_reading() {
+    let fixture = Fixture::new();
+    let (history, mut collected) = (fixture.start_history(), Collected::new(&fixture.registry));
+    let family = |name: &str, value| CollectedFamily {
+        name: name.to_owned(),
+        help: "Help.".to_owned(),
+        series: vec![(Vec::new(), value)],
+    };
+    for reading in 0..8 {
+        fixture.run(9);
+        let time = CollectedValue::ScrapeTime(fixture.clock.now().unix.as_secs_f64() + 1.0);
+        let mut families = vec![family(SCRAPE_TIME, time)];
+        if reading >= 4 {
+            let sizes = CollectedValue::Histogram { buckets: vec![(1.0, 3)], sum: 2.0, count: 3 };
+            families.push(family("errors_total", CollectedValue::Counter(3.0)));
+            families.push(family("size", sizes));
+        }
+        assert!(collected.update(&families).is_empty());
+        fixture.run(1);
+        let evaluate = |query| fixture.evaluate(&history, query);
+        if reading == 4 {
+            assert_eq!(evaluate("round(irate(errors_total[1m]), 0.01)"), Some(0.3));
+        }
+        for query in [
+            "increase(errors_total[1m])",
+            "histogram_count(increase(size[1m]))",
+            "increase(size_count[1m])",
+            "increase(size_bucket{le='+Inf'}[1m])",
+        ] {
+            assert_eq!(evaluate(query), (reading >= 4).then_some(3.0), "{query} {reading}");
+        }
+    }
 }
