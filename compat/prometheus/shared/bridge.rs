@@ -8,6 +8,7 @@ use super::reader::Reading;
 use super::registry::{RegisteredCollector, Target};
 use crate::Registry;
 use crate::proto::{LabelPair, Metric, MetricFamily, MetricType};
+use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Once};
@@ -18,7 +19,7 @@ use tachometer_engine::external::{
     CollectedFamily, CollectedValue, LabelPairs, SCRAPE_TIME, SCRAPE_TIME_SOURCE,
     add_publishing_collector, needs_scrape_times,
 };
-use tachometer_engine::standalone::{Busy, Description, Inclusion};
+use tachometer_engine::standalone::{Busy, Description, ForkLock, Inclusion};
 
 /// A target's state for one included registry. It is dropped with the target, or when the target's
 /// scope is unregistered.
@@ -154,9 +155,7 @@ impl Export {
         let decoration = decoration.clone();
         let panicked = Warning::new(&name, PANIC_ADVICE);
         let has_timestamps = Warning::new(&name, TIMESTAMP_ADVICE);
-        let mut labels = decoration.labels_after(&registered.labels);
-        labels.push((SCRAPE_TIME_SOURCE.to_owned(), name.clone()));
-        let clock = Clock { target: target.downgrade(), labels, is_needed: AtomicBool::new(false) };
+        let clock = Clock::new(target, &name, &decoration.labels_after(&registered.labels));
         let callback = add_publishing_collector(target, &name, move || {
             let reading = catch_unwind(AssertUnwindSafe(|| reader.read_for_snapshot()));
             let reading = reading.unwrap_or_else(|panic| {
@@ -180,13 +179,41 @@ impl Export {
 struct Clock {
     target: WeakRegistry,
     labels: LabelPairs,
+    /// The labels of all clocks of the target.
+    taken: Arc<ForkLock<BTreeSet<LabelPairs>>>,
     /// Set once a history has had a reading that was older than its snapshot. It stays set, because
     /// the history finds the clock of a series in the latest snapshot. Relaxed: it guards no other
     /// data.
     is_needed: AtomicBool,
 }
 
+impl Drop for Clock {
+    fn drop(&mut self) {
+        self.taken.lock().remove(&self.labels);
+    }
+}
+
 impl Clock {
+    /// Creates the clock of the collector `name`. Collectors in different registries can have the
+    /// same name and `constant_labels`, so the later ones get a number.
+    fn new(
+        target: &tachometer_engine::Registry,
+        name: &str,
+        constant_labels: &[(String, String)],
+    ) -> Clock {
+        let (taken, _) = shared(target, SCRAPE_TIME, |_| ForkLock::<BTreeSet<_>>::default());
+        let labels_with = |source: String| -> LabelPairs {
+            let source = (SCRAPE_TIME_SOURCE.to_owned(), source);
+            constant_labels.iter().cloned().chain([source]).collect()
+        };
+        let (mut labels, mut number) = (labels_with(name.to_owned()), 1);
+        while !taken.lock().insert(labels.clone()) {
+            number += 1;
+            labels = labels_with(format!("{name} ({number})"));
+        }
+        Clock { target: target.downgrade(), labels, taken, is_needed: AtomicBool::new(false) }
+    }
+
     fn family_for(&self, reading: &Reading) -> Option<CollectedFamily> {
         if !self.is_needed.load(Ordering::Relaxed) {
             if !(reading.is_earlier && needs_scrape_times(&self.target.upgrade()?)) {

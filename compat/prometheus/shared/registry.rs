@@ -79,7 +79,8 @@ pub(super) struct RegisteredCollector {
     pub(super) native: Option<Native>,
     /// The metric names in the collector's descriptors.
     pub(super) names: Vec<String>,
-    /// The constant labels of its first descriptor. With the first name, they identify the collector.
+    /// The constant labels of its first descriptor. With the first name, they identify the collector
+    /// within its registry.
     pub(super) labels: Vec<LabelPair>,
     /// For each target, its ID and the guard that keeps the collector's series in its snapshots.
     exports: Vec<(usize, Export)>,

@@ -544,3 +544,27 @@ fn a_snapshot_that_another_engine_overtakes_does_not_turn_that_engine_back() {
     }
     assert_eq!(fast.snapshot().gauge("total"), Ok(2.0));
 }
+
+#[test]
+fn collectors_with_the_same_descriptors_in_two_registries_each_have_a_clock() {
+    use tachometer_engine::runtime::EngineExt as _;
+    use test_support::loopback::wait_until;
+    let target = tachometer_engine::Registry::new();
+    let interval = std::time::Duration::from_millis(10);
+    let engine = Engine::builder().registry(&target).interval(interval).start().unwrap();
+    let _history = tachometer::History::builder().start(&engine).unwrap();
+    let registries = [(); 2].map(|()| Registry::new());
+    for registry in &registries {
+        registry.include_in(&target);
+        let desc = opts!("pool_size", "Help.").variable_label("pool").describe().unwrap();
+        registry.register(Box::new(Custom(desc, Vec::new))).unwrap();
+    }
+    wait_until("both readings have their times", || {
+        registries.iter().for_each(|registry| drop(registry.gather()));
+        let later = engine.snapshot().generation() + 3;
+        wait_until("more snapshots", || engine.snapshot().generation() >= later);
+        let degradations = format!("{:?}", engine.handle().degradations());
+        assert!(!degradations.contains("scrape_timestamp_seconds"), "{degradations}");
+        engine.snapshot().select("scrape_timestamp_seconds", &[]).count() == 2
+    });
+}
