@@ -85,10 +85,11 @@
 //! requests wait only during the first half second.
 //! [`History::loaded`] waits with a timeout of your choice.
 //!
-//! New snapshots wait for loading only if the directory has at most 1 MiB, or if this process wrote
-//! its last rows. A [flush](History::flush) waits until the coarser tiers are written too. For that,
-//! the log thread loads the newest 32 MiB of the finest tier and the newest file of each coarser
-//! tier, or the whole directory if the rest is under 32 MiB.
+//! New snapshots wait for loading only if the directory has at most 1 MiB, if its disk limit has no
+//! room for a new file in each tier, or if this process wrote its last rows. A
+//! [flush](History::flush) waits until the coarser tiers are written too. For that, the log thread
+//! loads the newest 32 MiB of the finest tier and the newest file of each coarser tier, or the whole
+//! directory if the rest is under 32 MiB.
 //!
 //! An engine with a [manual clock](crate::ManualClock) can take snapshots faster than any disk
 //! stores them. Instead of dropping rows, its `refresh` therefore waits up to `HISTORY_PATIENCE`
