@@ -56,7 +56,8 @@ tachometer_engine::debug! { Responder {} }
 /// ```
 /// # use tachometer::{Engine, Registry, serve::Responder};
 /// # let engine = Engine::builder().registry(&Registry::new()).start()?;
-/// let response = Responder::new(&engine)?.respond("GET", "/api/v1/slowest", []);
+/// let responder = Responder::new(&engine)?.for_peer([127, 0, 0, 1].into());
+/// let response = responder.respond("GET", "/stats", []);
 /// assert!(response.headers().any(|header| header == ("Content-Type", "application/json")));
 /// # Ok::<(), tachometer::Error>(())
 /// ```

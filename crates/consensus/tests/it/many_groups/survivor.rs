@@ -58,7 +58,11 @@ fn a_page_from_before_a_restart_of_prometheus_does_not_begin_another() {
     let mut rules = file.groups().iter().flat_map(|group| group.rules());
     let query = rules.find(|rule| rule.name() == "raft:rarely_served:ratio1m").unwrap().query();
     let is_rarely_served = |fired_at: i64| {
-        let alert = [("__name__", "ALERTS"), ("alertname", "RaftOftenUnavailable")];
+        let alert = [
+            ("__name__", "ALERTS"),
+            ("alertname", "RaftOftenUnavailable"),
+            ("alertstate", "firing"),
+        ];
         let source = voters(&[430, 495, 500], 0..0)
             .with(&[("__name__", "raft:visibly_served:ratio1m")], &[(500_000, 0.1)])
             .with(&alert, &[(fired_at * 1_000, 1.0)]);
