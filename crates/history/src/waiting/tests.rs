@@ -460,7 +460,7 @@ fn every_tier_has_each_written_row_once_whenever_processes_are_killed() {
 
 #[test]
 fn early_rows_do_not_displace_old_rows_that_thinning_would_keep() {
-    let path = temporary_path("full");
+    let path = temporary_path("thinned");
     let start = |second| {
         let process = Process { disk_bytes: 512 << 10, ..Process::start(&path, second) };
         let gauge = |key: usize| {
