@@ -17,6 +17,9 @@ use tachometer_engine::columns::RemovedSeries;
 pub(super) struct FinalValues {
     /// Oldest first. No two have the same series.
     batches: VecDeque<Batch>,
+    /// Whether a payload was lost or declined since the target last accepted one. A target that is
+    /// only unreachable gets all queued payloads when it returns.
+    may_lose_more: bool,
 }
 
 /// The series that were removed before one push.
@@ -74,6 +77,7 @@ impl FinalValues {
     /// Records that a payload of `generation` was lost. `is_refused` is whether its content may be
     /// the cause.
     pub(super) fn record_loss(&mut self, generation: u64, is_refused: bool) {
+        self.may_lose_more = true;
         self.batches.retain_mut(|batch| {
             if batch.state != State::Queued(generation) {
                 return true;
@@ -83,17 +87,25 @@ impl FinalValues {
         });
     }
 
+    /// Records that the target has declined a payload, which may have to give way to a later one.
+    pub(super) fn record_server_error(&mut self) {
+        self.may_lose_more = true;
+    }
+
     /// Records that the target has accepted a payload.
     pub(super) fn record_delivery(&mut self) {
+        self.may_lose_more = false;
         for batch in self.batches.iter_mut().filter(|batch| batch.state == State::Lost) {
             batch.state = State::Due;
         }
     }
 
-    /// Makes the lost series due, because no push follows the next. If the target `is_failing`, the
-    /// queued ones are due too, because their payloads may yet be dropped.
-    pub(super) fn make_due(&mut self, is_failing: bool) {
-        for batch in self.batches.iter_mut().filter(|it| is_failing || it.state == State::Lost) {
+    /// Makes the lost series due, because no push follows the next. The queued ones are due too if
+    /// their payloads may yet be dropped.
+    pub(super) fn make_due(&mut self) {
+        let includes_queued = self.may_lose_more;
+        for batch in self.batches.iter_mut().filter(|it| includes_queued || it.state == State::Lost)
+        {
             batch.state = State::Due;
         }
     }

@@ -313,7 +313,7 @@ impl TargetState {
         } else {
             self.final_values.forget_delivered(self.spool.oldest_generation());
             if is_final {
-                self.final_values.make_due(self.reporter.status.last_error.is_some());
+                self.final_values.make_due();
             }
             self.final_values.prepare(snapshot, &mut removed, self.max_removed);
         }

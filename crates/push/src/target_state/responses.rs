@@ -76,7 +76,10 @@ impl TargetState {
                 }
             }
             Outcome::Dropped { reason, .. } => self.drop_first(reason),
-            Outcome::Failed { .. } | Outcome::Overtaken { .. } | Outcome::Resend { .. } => {}
+            Outcome::Failed { reason: Reason::ServerError, .. } | Outcome::Overtaken { .. } => {
+                self.final_values.record_server_error();
+            }
+            Outcome::Failed { .. } | Outcome::Resend { .. } => {}
         }
         outcome
     }
