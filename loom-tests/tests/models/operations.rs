@@ -37,7 +37,10 @@ fn stalled() {
         let table = table.clone();
         thread::spawn(move || table.begin(start, 0).map(|ticket| table.end(ticket)))
     });
-    let reading = table.read();
+    // Loom moves a load before an earlier store, but not past a later load of the same word. So the
+    // reader starts last.
+    let reader = table.clone();
+    let reading = thread::spawn(move || reader.read()).join().unwrap();
     assert_eq!(reading.oldest, Some(10));
     assert_reachable("another operation is seen", reading.count == 2);
     for thread in threads {
