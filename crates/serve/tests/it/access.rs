@@ -4,7 +4,7 @@
 
 use std::net::SocketAddr;
 use std::os::unix::fs::PermissionsExt as _;
-use std::os::unix::net::UnixListener;
+use std::os::unix::net::{UnixListener, UnixStream};
 use std::time::Duration;
 use tachometer::limits::HTTP_IDLE_TIMEOUT;
 use tachometer::serve::{Address, Network};
@@ -171,6 +171,8 @@ fn unix_socket_is_served_and_removed_on_stop() {
 
     // A stale socket, as left by a killed process, is replaced.
     drop(UnixListener::bind(&path).unwrap());
+    // A process that another test is starting holds the socket until its `exec`.
+    wait_until("a stale socket", || UnixStream::connect(&path).is_err());
     assert!(path.exists());
     let listener = builder().bind_unix(&engine, &path).unwrap();
     fetch();
